@@ -1,5 +1,5 @@
 # Checkov's settings for a scan from the root of the repository: checkov --directory .
-# SECURITY.md lists the findings that users will see.
+# docs/reference/security.md lists the findings that users will see.
 framework: [kubernetes, dockerfile, github_actions]
 
 # Regular expressions.

@@ -1,4 +1,4 @@
-# The findings of Trivy that are accepted, each for the files that have it. SECURITY.md lists those that users will see.
+# The findings of Trivy that are accepted, each for the files that have it. docs/reference/security.md lists those that users will see.
 misconfigurations:
   - id: KSV-0114
     paths:

@@ -1,10 +1,10 @@
-# lockwarden as an image. `npm run image` builds it; docs/install-options.md says what is in it and how to change the base.
+# lockwarden as an image. `npm run image` builds it; docs/reference/installation.md#the-image says what is in it and how to change the base.
 
-# The runtime image: any with Node 24 or later in PATH, or in /nodejs/bin as in distroless images.
+# The runtime image: any with Node 26 or later in PATH, or in /nodejs/bin as in distroless images.
 # `npm run image` replaces both defaults by the exact version in tools/image/base/Dockerfile.
-ARG BASE=node:24-trixie-slim
-# The build image: any with Node 24 or later and npm. For a `prebuilt` program, a shell is enough.
-ARG BUILDER=node:24-trixie-slim
+ARG BASE=node:26-trixie-slim
+# The build image: any with Node 26 or later and npm. For a `prebuilt` program, a shell is enough.
+ARG BUILDER=node:26-trixie-slim
 
 FROM ${BUILDER} AS program
 # `built` here, or `prebuilt` by `npm run build:image` outside, if containers cannot reach a registry.

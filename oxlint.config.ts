@@ -6,6 +6,18 @@ const isTyped = process.env['LINT_WITHOUT_TYPES'] !== '1';
 const impure = 'the core is pure: time, randomness and I/O come in as data or through a port';
 const simulated = 'use the injected sleep, so that the simulation controls the time';
 const timers = ['setTimeout', 'setInterval', 'setImmediate'];
+const timerModules = { group: ['node:timers', 'node:timers/*'], message: simulated };
+/** All of `kube-client`, apart from its types, and the files with which objects and errors are taken apart. */
+const clientModules = {
+  group: [
+    '**/kube-client/**',
+    ...['errors', 'event', 'objects', 'owner', 'pod-reports', 'resource', 'unix-ms'].map(
+      (name) => `!**/kube-client/${name}.ts`,
+    ),
+  ],
+  allowTypeImports: true,
+  message: 'this folder is pure: read the cluster elsewhere, and pass in the result',
+};
 
 const general = `
   no-array-constructor no-empty-function no-useless-constructor no-var prefer-const prefer-rest-params prefer-spread
@@ -109,9 +121,11 @@ export default defineConfig({
     },
     {
       // The code of a replica. The exceptions handle sockets and files, or make the real `sleep`.
-      files: ['src/{certificates,features,kube-client,policy,runtime,webhook}/**/*.ts'],
+      files: [
+        'src/{certificates,diagnosis,enforcing,features,history,kube-client,policy,runtime,webhook}/**/*.ts',
+      ],
       excludeFiles: [
-        'src/features/read-api/{handler,rejection-stream}.ts',
+        'src/features/read-api/replica/{handler,rejection-stream}.ts',
         'src/kube-client/{agent,client,deadline,local-address,tcp,login/exec-plugin,login/oidc,login/stored-login}.ts',
         'src/runtime/{ports,until}.ts',
         'src/webhook/https/{app,body,delivery,health,https}.ts',
@@ -123,11 +137,16 @@ export default defineConfig({
           'error',
           { object: 'AbortSignal', property: 'timeout', message: simulated },
         ],
-        'no-restricted-imports': [
-          'error',
-          { patterns: [{ group: ['node:timers', 'node:timers/*'], message: simulated }] },
-        ],
+        'no-restricted-imports': ['error', { patterns: [timerModules] }],
       },
+    },
+    {
+      files: [
+        'src/{diagnosis,enforcing,history}/**/*.ts',
+        'src/inspect/cluster/{checks,rows,snapshot}/**/*.ts',
+      ],
+      excludeFiles: ['src/diagnosis/replica/**/*.ts'],
+      rules: { 'no-restricted-imports': ['error', { patterns: [timerModules, clientModules] }] },
     },
     {
       files: ['test/**/*.ts'],

@@ -21,9 +21,12 @@ function readReport(name) {
 function printFailures(files = []) {
   /** @param {string} text */
   const start = (text) => text.split('\n').slice(0, 8).join('\n').slice(0, 800).replaceAll(/^/gm, '    ');
-  for (const { name, message, assertionResults } of files) {
+  for (const { name, message, assertionResults, status: ofFile } of files) {
     const title = `FAILED ${relative('.', name)}`;
-    if (message) console.log(`${title}\n${start(message)}`);
+    const hasFailedTest = assertionResults.some(({ status }) => status === 'failed');
+    // The report has no message for a hook that fails within `describe`.
+    if (message || (ofFile === 'failed' && !hasFailedTest))
+      console.log(`${title}\n${start(message || 'a hook has failed; see the output of its run')}`);
     for (const { status, fullName, failureMessages } of assertionResults)
       if (status === 'failed')
         console.log(`${title} > ${fullName}\n${start(failureMessages?.join('\n') ?? '')}`);

@@ -4,8 +4,6 @@
  * `--only` selects one reader, and `--label` names the results file. Needs jq.
  */
 import '../test/support/cut-off.ts';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,8 +11,8 @@ import { parseArgs } from 'node:util';
 
 import { buildProgram } from '../tools/image/program.ts';
 import { writeAuditLog } from './support/audit-log.ts';
+import { costOf } from './support/command-cost.ts';
 import { peerFile } from './support/peer.ts';
-import { cpuSecondsOfChildren, peakResidentMiBOf } from './support/processes.ts';
 import { program } from './support/replica.ts';
 import { printRow, writeResult } from './support/result.ts';
 import { inRounds } from './support/rounds.ts';
@@ -42,24 +40,6 @@ const readers = {
 };
 const chosen = Object.fromEntries(Object.entries(readers).filter(([name]) => (flags.only ?? name) === name));
 
-async function measure([command = '', ...args]: readonly string[]): Promise<object> {
-  const cpuBefore = await cpuSecondsOfChildren();
-  const startMs = performance.now();
-  const child = spawn(command, args, { stdio: 'ignore' });
-  let peakMiB = 0;
-  const sampling = setInterval(() => {
-    // The process may have just ended.
-    peakResidentMiBOf(child.pid ?? NaN).then(
-      (peak) => (peakMiB = peak > peakMiB ? peak : peakMiB),
-      () => undefined,
-    );
-  }, 50);
-  const [code] = (await once(child, 'exit').finally(() => clearInterval(sampling))) as [number | null];
-  if (code !== 0) throw new Error(`${[command, ...args].join(' ')} ended with ${String(code)}`);
-  const seconds = (performance.now() - startMs) / 1_000;
-  return { seconds, cpuSeconds: (await cpuSecondsOfChildren()) - cpuBefore, peakMiB };
-}
-
 await buildProgram(program);
 const folder = await mkdtemp(join(tmpdir(), 'lockwarden-bench-'));
 const file = join(folder, 'audit.log');
@@ -68,7 +48,7 @@ try {
   for (const lockShare of flags.shares.split(',').map(Number)) {
     await writeAuditLog(file, mebibytes, lockShare);
     for (let run = 1; run <= Number(flags.runs); run += 1)
-      for (const [reader, figures] of await inRounds(chosen, (command) => measure([...command, file])))
+      for (const [reader, figures] of await inRounds(chosen, (command) => costOf([...command, file])))
         rows.push(printRow({ lockShare, reader, run, ...figures }));
   }
 } finally {

@@ -1568,6 +1568,25 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
+  annotations:
+    components.lockwarden.dev/add-ons: "false"
+    components.lockwarden.dev/autopilot: "false"
+    components.lockwarden.dev/cert-manager: "false"
+    components.lockwarden.dev/client-ca: "false"
+    components.lockwarden.dev/failover: "false"
+    components.lockwarden.dev/fences: "false"
+    components.lockwarden.dev/gardener: "false"
+    components.lockwarden.dev/gke: "false"
+    components.lockwarden.dev/ha: "false"
+    components.lockwarden.dev/host-network: "false"
+    components.lockwarden.dev/kube-system: "false"
+    components.lockwarden.dev/leases-only: "false"
+    components.lockwarden.dev/monitoring: "false"
+    components.lockwarden.dev/mutating-anchor: "false"
+    components.lockwarden.dev/no-flow-control: "false"
+    components.lockwarden.dev/openshift: "false"
+    components.lockwarden.dev/read-api: "false"
+    components.lockwarden.dev/service-monitor: "false"
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
@@ -2099,44 +2118,6 @@ spec:
     namespace: lockwarden-system
     parameterNotFoundAction: Allow
   policyName: lockwarden-switch
-  validationActions:
-  - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  annotations:
-    kubernetes.io/description: 'Does nothing: its policy does not exist, and lockwarden-heartbeat
-      replaces it. It turns off the binding of this name that lockwarden 0.6.0 has
-      written, and lets a rollback turn that on again.'
-  labels:
-    app.kubernetes.io/component: switch
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
-  name: lockwarden-guard
-spec:
-  policyName: lockwarden-retired
-  validationActions:
-  - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  annotations:
-    kubernetes.io/description: 'Does nothing: its policy does not exist, and lockwarden-stand-in
-      replaces it. It turns off the binding of this name that lockwarden 0.6.0 has
-      written, and lets a rollback turn that on again.'
-  labels:
-    app.kubernetes.io/component: switch
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
-  name: lockwarden-switch
-spec:
-  policyName: lockwarden-retired
   validationActions:
   - Deny
 ---

@@ -4,7 +4,7 @@
  * INVARIANT: a value that is missing leaves the manifests as they are. `helm upgrade --reuse-values` does not bring the defaults of values
  * that the earlier chart did not have.
  */
-import { admissionMetadataOf, descriptionKey } from '../src/webhook/registration/admission-objects.ts';
+import { componentKeyPrefix } from '../src/inspect/cluster/snapshot/declared-components.ts';
 
 type Edit = (text: string) => string;
 
@@ -178,32 +178,36 @@ ${found}{{- end }}
   onlyIf('dig "networkPolicy" "enabled" true .Values.AsMap'),
 ];
 
-const writesStandIn = 'include "lockwarden.writesStandIn" .';
+/** Declares the components that are not among the `switches` of tools/chart.ts. */
+const declarations: readonly Edit[] = Object.entries({
+  'add-ons': '.Values.addOns',
+  autopilot: '.Values.autopilot',
+  gke: 'or .Values.gke .Values.autopilot',
+  monitoring: '(.Values.prometheusRule).enabled',
+  'no-flow-control': 'not (include "lockwarden.hasFlowControl" .)',
+}).map(([name, condition]) =>
+  replacing(
+    new RegExp(`(?<=${componentKeyPrefix}${name}: )"false"`),
+    () => `"{{ if ${condition} }}true{{ else }}false{{ end }}"`,
+  ),
+);
 
-/** Without the permission to write the stand-in, nothing needs confining, and the output of `lockwarden render` has these bindings. */
-function retiredIfWritten(name: string): Edit {
-  const description = JSON.stringify(admissionMetadataOf('switch', name).annotations?.[descriptionKey]);
-  const or = (pattern: RegExp, other: string) =>
-    replacing(pattern, (found) => `{{ if ${writesStandIn} }}${found}{{ else }}${other}{{ end }}`);
-  return (text) => or(/(?<=description: ).*/, description)(or(/(?<=policyName: ).*/, name)(text));
-}
+const writesStandIn = 'include "lockwarden.writesStandIn" .';
 
 /** By `KIND/NAME`, or by kind. */
 const edits: Readonly<Record<string, readonly Edit[]>> = {
   Namespace: [onlyIf('include "lockwarden.ownsNamespace" .')],
   CustomResourceDefinition: [onlyIf('dig "crds" "enabled" true .Values.AsMap')],
+  'ClusterRoleBinding/lockwarden': declarations,
   'ClusterRole/lockwarden': [
     replacing(
       /(?<=- validatingadmissionpolicies\n {4}verbs:\n(?: {6}- \w+\n){3}) {6}- update\n/,
       onlyIf(writesStandIn),
     ),
   ],
-  'ValidatingAdmissionPolicyBinding/lockwarden-switch': [retiredIfWritten('lockwarden-switch')],
-  'ValidatingAdmissionPolicyBinding/lockwarden-guard': [retiredIfWritten('lockwarden-guard')],
-  'ValidatingAdmissionPolicyBinding/lockwarden-heartbeat': [onlyIf(writesStandIn)],
   // Without a stand-in there is no heartbeat, and Kubernetes 1.37 would look for it at each write of a Lease.
   'ValidatingAdmissionPolicyBinding/lockwarden-stand-in': [
-    onlyIf(`and (${writesStandIn}) (include "lockwarden.isOn" (list . "stand-in"))`),
+    onlyIf('include "lockwarden.isOn" (list . "stand-in")'),
   ],
   Deployment: deployment,
   FlowSchema: [onlyIf('include "lockwarden.hasFlowControl" .')],

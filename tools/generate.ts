@@ -15,7 +15,8 @@ import { rejectionRecordJsonSchema } from './schemas/record.ts';
 import { suiteJsonSchema } from '../src/commands/test/format.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
 import { anchorObjects } from '../src/webhook/registration/anchors.ts';
-import { defaultAdmissionObjects, shippedStandInObjects } from './admission.ts';
+import { noOpStandInObjects } from '../src/features/stand-in/policies.ts';
+import { defaultAdmissionObjects } from './admission.ts';
 import { explained } from './admission/explain.ts';
 import { sentences } from './admission/sentences.ts';
 import { valuesSchema } from './chart-schema.ts';
@@ -35,7 +36,7 @@ const standInHeader = `# Admission policies that protect Leases while lockwarden
 # Generated from tools/admission.ts by \`npm run generate\`. Do not edit.
 `;
 const referenceHeader = `# For reading only: do not apply this file. It has the webhooks and the stand-in of a default installation, as the leader fills them in.
-# Only the CA bundle is left out. docs/outages.md#what-intercepts-writes explains each part.
+# Only the CA bundle is left out. docs/reference/outages.md#what-intercepts-writes explains each part.
 # The expressions have the same syntax trees as the leader's, which have more brackets and no indentation. To read them:
 # - A line that begins with an operator belongs to the lines of the same indentation. Deeper lines bind tighter.
 # - \`a.?b.orValue(c)\` is the field b of a, or c if it is missing. \`[value].exists(name, ...)\` gives a name to a value.
@@ -77,7 +78,7 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
   for (const kind of [...policyKinds, lockFenceKind])
     files.set(`manifests/schemas/${kind.kind.toLowerCase()}.json`, await formatJson(editorSchemaOf(kind)));
   files.set('charts/lockwarden/values.schema.json', await formatJson(valuesSchema));
-  files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, shippedStandInObjects));
+  files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, noOpStandInObjects));
   files.set(
     'manifests/reference/admission.yaml',
     await formatYaml(referenceHeader + explained(defaultAdmissionObjects(), sentences).join('---\n')),

@@ -1,7 +1,6 @@
 /** Helm, for the tests of the chart. */
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { execa } from 'execa';
 import { installedProgram } from './installed-program.ts';
 import { root } from './render.ts';
 
@@ -16,6 +15,6 @@ let path: Promise<string> | undefined;
 /** Resolves to the output of `helm ARGS`. @throws Error with Helm's message */
 export async function helm(...args: readonly string[]): Promise<string> {
   path ??= installedProgram(program);
-  const { stdout } = await promisify(execFile)(await path, args, { maxBuffer: 2 ** 22 });
+  const { stdout } = await execa(await path, args, { stripFinalNewline: false });
   return stdout;
 }

@@ -1,4 +1,5 @@
-/** A line-by-line diff. */
+/** The changes between two texts, by line. */
+import { structuredPatch } from 'diff';
 
 /** Replaces the lines from `start` to `end` of the base. */
 export interface Change {
@@ -7,29 +8,14 @@ export interface Change {
   readonly lines: readonly string[];
 }
 
-/** The changes that turn `base` into `other`, keeping their longest common subsequence. */
+const textOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
+
+/** The changes that turn `base` into `other`. */
 export function changesOf(base: readonly string[], other: readonly string[]): readonly Change[] {
-  const width = other.length + 1;
-  // How many lines the rest of `base` from i and the rest of `other` from j have in common.
-  const common = new Uint32Array((base.length + 1) * width);
-  const commonAt = (i: number, j: number): number => common[i * width + j] ?? 0;
-  for (let i = base.length - 1; i >= 0; i--) {
-    for (let j = other.length - 1; j >= 0; j--) {
-      const isSame = base[i] === other[j];
-      common[i * width + j] = isSame
-        ? commonAt(i + 1, j + 1) + 1
-        : Math.max(commonAt(i + 1, j), commonAt(i, j + 1));
-    }
-  }
-  const changes: Change[] = [];
-  for (let i = 0, j = 0; i < base.length || j < other.length; i++, j++) {
-    const start = i;
-    const from = j;
-    while ((i < base.length || j < other.length) && base[i] !== other[j]) {
-      if (j === other.length || (i < base.length && commonAt(i + 1, j) >= commonAt(i, j + 1))) i++;
-      else j++;
-    }
-    if (i > start || j > from) changes.push({ start, end: i, lines: other.slice(from, j) });
-  }
-  return changes;
+  const { hunks } = structuredPatch('', '', textOf(base), textOf(other), '', '', { context: 0 });
+  return hunks.map(({ oldStart, oldLines, lines }) => ({
+    start: oldStart - 1,
+    end: oldStart - 1 + oldLines,
+    lines: lines.filter((line) => line.startsWith('+')).map((line) => line.slice(1)),
+  }));
 }

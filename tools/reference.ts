@@ -35,7 +35,7 @@ function* fieldRows(schema: JsonSchema, path: string): Generator<FieldRow> {
   }
 }
 
-/** LIMIT: longer lists of values, such as the reasons, are in semantics.md. */
+/** LIMIT: longer lists of values, such as the reasons, are in policies.md. */
 const valuesMax = 8;
 
 export function typeOf(schema: JsonSchema): string {
@@ -43,7 +43,7 @@ export function typeOf(schema: JsonSchema): string {
   if (items !== undefined)
     return `list of ${typeOf(items)}${typeof maxItems === 'number' ? ` (at most ${maxItems})` : ''}`;
   if (values === undefined) return type;
-  return values.length > valuesMax ? '[reason](policy-reference.md#reasons)' : values.map(code).join(', ');
+  return values.length > valuesMax ? '[reason](policies.md#reasons)' : values.map(code).join(', ');
 }
 
 /** The published CRDs keep their descriptions. The page uses the manual's words, and says once what holds for many fields. */
@@ -58,7 +58,7 @@ function reworded(description: string): string {
     .replace('namespaces by label.', 'namespaces by `matchLabels` or `matchExpressions`, as in a Deployment.')
     .replace(/ Numbers with units: .*/u, '')
     .replace('Inherited if unset; the built-in default is', 'Default:')
-    .replace(/ Variables: .*/u, ' See [expressions](policy-reference.md#expressions).');
+    .replace(/ Variables: .*/u, ' See [expressions](policies.md#expressions).');
 }
 
 /** The parts of Kubernetes' own types, and of what only lockwarden reads. `kubectl explain` has them. */
@@ -90,7 +90,7 @@ export function fieldReference(): string {
     generatedBy('src/policy/api.ts and src/features/fences/api.ts'),
     'A [policy](../policies.md) sets only the fields that it changes, and [inherits](../policies.md#what-holds-for-a-lock) the others:',
     block(examplePolicy, 'yaml'),
-    'All kinds have this `apiVersion`, also [fences](../fences.md). Durations are numbers with units, such as `500ms`. In a cluster, `kubectl explain lockpolicy.spec` describes the fields too.',
+    'All kinds have this `apiVersion`, also [fences](../extras/fences.md). Durations are numbers with units, such as `500ms`. In a cluster, `kubectl explain lockpolicy.spec` describes the fields too.',
     section(lockPolicyDefinition, rowsOf(lockPolicyDefinition)),
     section(
       clusterPolicyDefinition,

@@ -2,11 +2,10 @@
  * Renders manifests with a pinned kustomize, so that the result does not depend on the installed kubectl. As a script, it writes
  * manifests/install.yaml. A test checks that the committed file is up to date.
  */
-import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
+import { execa } from 'execa';
 import { parse } from 'yaml';
 import { withKustomization, type Overlay } from '../src/commands/install/overlay.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
@@ -24,13 +23,11 @@ const header =
   '# Installs lockwarden cluster-wide; see docs/install.md. Generated from manifests/base by `npm run render`. Do not edit.\n' +
   '# The image is a placeholder, so no pod starts. Use `lockwarden install --print`, or name your image in a kustomization.\n' +
   "# For another namespace, use manifests/base. In this file, kustomize's `namespace:` misses the stand-in, the limits and the FlowSchemas.\n";
-/** LIMIT: more than ten times the size of the CRDs, which are about 50 KB. */
-const outputBytesMax = 2 ** 20;
 
 /** The objects that `kubectl apply -k FOLDER` would apply, as YAML. The first time, kustomize is built; that takes a minute. */
 export async function rendered(folder: string): Promise<string> {
   const program = await buildGoProgramIfNotCached(kustomize);
-  const { stdout } = await promisify(execFile)(program, ['build', folder], { maxBuffer: outputBytesMax });
+  const { stdout } = await execa(program, ['build', folder], { stripFinalNewline: false });
   return stdout;
 }
 

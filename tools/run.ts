@@ -1,5 +1,5 @@
 /** Runs the programs that tools are made of. */
-import { spawnSync } from 'node:child_process';
+import { execaSync } from 'execa';
 import { LockwardenError } from '../src/runtime/errors.ts';
 
 interface RunOptions {
@@ -11,25 +11,26 @@ interface RunOptions {
   readonly cwd?: string;
 }
 
-/** LIMIT: the largest output is the SBOM of an image, of a few megabytes. */
-const outputBytesMax = 2 ** 26;
-
 /** @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export function run(
   command: string,
   args: readonly string[],
-  { input = '', isCaptured = false, isInteractive = false, cwd }: RunOptions = {},
+  { input = '', isCaptured = false, isInteractive = false, cwd = process.cwd() }: RunOptions = {},
 ): string {
-  const stdio = ['pipe' as const, isCaptured ? ('pipe' as const) : 2, 2];
-  const { status, error, stdout } = spawnSync(command, args, {
-    ...(isInteractive ? { stdio: 'inherit' } : { input, stdio }),
+  const streams = { input, stdout: isCaptured ? 'pipe' : 2, stderr: 2 } as const;
+  const {
+    failed,
+    code,
+    originalMessage = '',
+    stdout = '',
+  } = execaSync(command, args, {
+    ...(isInteractive ? { stdio: 'inherit' } : streams),
     cwd,
-    encoding: 'utf8',
-    maxBuffer: outputBytesMax,
+    reject: false,
   });
-  if (error !== undefined && status === null)
-    throw new LockwardenError('ToolMissing', `${command} cannot be run: ${error.message}`);
-  if (status !== 0) throw new LockwardenError('ToolFailed', `\`${[command, ...args].join(' ')}\` failed`);
+  if (code === 'ENOENT' || code === 'EACCES')
+    throw new LockwardenError('ToolMissing', `${command} cannot be run: ${originalMessage}`);
+  if (failed) throw new LockwardenError('ToolFailed', `\`${[command, ...args].join(' ')}\` failed`);
   return isCaptured ? stdout : '';
 }
 
@@ -38,6 +39,6 @@ export function outputOf(command: string, args: readonly string[]): string {
   return run(command, args, { isCaptured: true }).trim();
 }
 
-export function isInstalled(command: string): boolean {
-  return spawnSync(command, ['--help'], { stdio: 'ignore' }).status === 0;
+export function isInstalled(command: string, env = process.env): boolean {
+  return !execaSync(command, ['--help'], { env, extendEnv: false, stdio: 'ignore', reject: false }).failed;
 }

@@ -69,7 +69,7 @@ export function suiteReference(): string {
     generatedBy('src/commands/test/format.ts'),
     'A suite of [policy tests](../policy-tests.md) has policies, a lock, and *actors*: the pods or users that write to the lock.',
     block(exampleSuite, 'yaml'),
-    'A duration is a number with a unit: `500ms`, `15s`, `1m30s`.',
+    'A duration is a number with the unit `ms`, `s`, `m`, `h` or `d`, or several of them: `500ms`, `1m30s`, `2d`. Those in a policy have no `d`, even if the policy stands in the suite.',
   ];
   const linked = new Map([['Suite', suiteJsonSchema]]);
   for (const [title, schema] of linked)

@@ -219,7 +219,7 @@ const takeConfigMap: Attempt = async ({ lock, holder, rival }) => {
   return isStored(rival.locks.put('configmaps', lock, (object) => withRecord(object, taken)));
 };
 
-/** The names are those of the table in docs/alternatives.md. */
+/** The names are those of the tables in docs/reference/comparison.md. */
 export const thefts: Readonly<Record<string, Attempt | EarlyAttempt>> = {
   'A pod takes the lock early': after(earlyMs, take),
   'A person patches the holder': after(earlyMs, ({ lock, person }) =>

@@ -2,12 +2,13 @@
 import { median, shuffled } from './statistics.ts';
 
 /** LIMIT: the median of five ignores two slow rounds. */
-const rounds = 5;
+const usualRounds = 5;
 
 /** Resolves to the median of each figure, for each program in the given order. */
 export async function inRounds<Program>(
   programs: Readonly<Record<string, Program>>,
   measure: (program: Program, name: string) => Promise<object>,
+  rounds = usualRounds,
 ): Promise<readonly (readonly [name: string, figures: object])[]> {
   const results = new Map(Object.keys(programs).map((name) => [name, [] as object[]]));
   for (let round = 0; round < rounds; round += 1)

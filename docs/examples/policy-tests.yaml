@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: actions/setup-node@v7
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - run: npm install --global --install-links --allow-git=all "$SOURCE"
       - run: kind create cluster
       - run: lockwarden install

@@ -17,7 +17,8 @@ rules:
     resources: [validatingadmissionpolicies]
     resourceNames: [lockwarden-switch, lockwarden-guard]
     verbs: [get, list, watch, update]
-  # Their bindings confine them to Leases, so lockwarden may only read those.
+  # Their bindings confine them to Leases, so lockwarden may only read those. Bindings with the policies' own names may be left over, and
+  # the check of the confinement reads them. In a rollout, a leader of 0.9.0 also watches them.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicybindings]
     resourceNames: [lockwarden-stand-in, lockwarden-heartbeat, lockwarden-switch, lockwarden-guard]
@@ -61,6 +62,26 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: lockwarden
+  # Each component sets its own annotation to `true`. lockwarden's commands read from them what is installed.
+  annotations:
+    components.lockwarden.dev/add-ons: 'false'
+    components.lockwarden.dev/autopilot: 'false'
+    components.lockwarden.dev/cert-manager: 'false'
+    components.lockwarden.dev/client-ca: 'false'
+    components.lockwarden.dev/failover: 'false'
+    components.lockwarden.dev/fences: 'false'
+    components.lockwarden.dev/gardener: 'false'
+    components.lockwarden.dev/gke: 'false'
+    components.lockwarden.dev/ha: 'false'
+    components.lockwarden.dev/host-network: 'false'
+    components.lockwarden.dev/kube-system: 'false'
+    components.lockwarden.dev/leases-only: 'false'
+    components.lockwarden.dev/monitoring: 'false'
+    components.lockwarden.dev/mutating-anchor: 'false'
+    components.lockwarden.dev/no-flow-control: 'false'
+    components.lockwarden.dev/openshift: 'false'
+    components.lockwarden.dev/read-api: 'false'
+    components.lockwarden.dev/service-monitor: 'false'
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

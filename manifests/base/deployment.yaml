@@ -19,7 +19,7 @@ spec:
       app.kubernetes.io/component: webhook
   template:
     # The pods decline meshes and agents. The namespace is `restricted`, so what those add would often keep every new pod from being
-    # created. To have one, see docs/operations.md#meshes-and-agents.
+    # created. To have one, see docs/reference/installation.md#meshes-and-agents.
     metadata:
       labels:
         app.kubernetes.io/name: lockwarden

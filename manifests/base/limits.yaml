@@ -1,8 +1,7 @@
 # RBAC says which objects lockwarden may write, and this policy limits their content. Without it, a stolen token could make API servers send
 # every new Secret to a webhook. SECURITY.md says what such a token can still do.
-# INVARIANT: the policy allows every write of every release, because it applies to the old replicas during an upgrade and after a rollback.
-# There are two exceptions. `--webhook-url` together with a lock policy for kube-system or kube-node-lease needs `ownHosts`. And with the
-# component leases-only, a release before 0.8.0 may keep its entries for ConfigMaps and Endpoints, but not add or change one.
+# INVARIANT: the policy allows every write of the last release too, because it applies to the old replicas during an upgrade and after a rollback.
+# The exception is `--webhook-url` together with a lock policy for kube-system or kube-node-lease, which needs `ownHosts`.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -91,42 +91,6 @@ spec:
         scope: Namespaced
 ---
 apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: lockwarden-guard
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/component: switch
-  annotations:
-    kubernetes.io/description:
-      'Does nothing: its policy does not exist, and lockwarden-heartbeat replaces it. It
-      turns off the binding of this name that lockwarden 0.6.0 has written, and lets a rollback turn that on
-      again.'
-spec:
-  policyName: lockwarden-retired
-  validationActions:
-    - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: lockwarden-switch
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/component: switch
-  annotations:
-    kubernetes.io/description:
-      'Does nothing: its policy does not exist, and lockwarden-stand-in replaces it. It
-      turns off the binding of this name that lockwarden 0.6.0 has written, and lets a rollback turn that on
-      again.'
-spec:
-  policyName: lockwarden-retired
-  validationActions:
-    - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: lockwarden-guard

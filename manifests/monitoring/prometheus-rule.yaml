@@ -22,7 +22,7 @@ spec:
               '{{ $labels.instance }} has had no proof for two minutes that the API server calls lockwarden.
               Elections go on, unless a policy fails closed. Look for `canary not proven` in its log, whose
               `remedy` says what to do.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennotcalled
         - alert: LockwardenFailing
           expr: max by (cluster, namespace, task) (lockwarden_failing) > 0
           for: 1m
@@ -33,7 +33,7 @@ spec:
             description:
               The task {{ $labels.task }} fails at a replica. `lockwarden status` shows the API server's
               reason, which is usually a missing permission, a quota or an admission rule. Elections go on.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenfailing
         - alert: LockwardenBypassed
           expr: |-
             sum by (cluster, namespace) (
@@ -47,7 +47,7 @@ spec:
             description:
               An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden
               status` names the lock. Check that every API server reaches lockwarden's pods.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenbypassed
         - alert: LockwardenLockStolen
           expr: |-
             sum by (cluster, namespace) (
@@ -62,7 +62,7 @@ spec:
               'Two processes may have led at once. The log names the lock and the writer: `kubectl logs -n {{
               or $labels.namespace "NAMESPACE" }} -l app.kubernetes.io/name=lockwarden --tail=-1 | grep
               ''lock stolen''`.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockstolen
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockstolen
         - alert: LockwardenServerNotCalling
           expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0
           for: 2m
@@ -73,7 +73,7 @@ spec:
             description:
               Thefts in two steps pass through that server. The stand-in is awake, and rejects early takeovers
               of Leases. `lockwarden status` names the server and the cause.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenservernotcalling
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenservernotcalling
         - alert: LockwardenClocksDiffer
           expr: max by (cluster, namespace) (lockwarden_api_server_clock_skew_seconds) > 0
           for: 2m
@@ -84,7 +84,7 @@ spec:
             description:
               They differ by at least {{ $value | humanizeDuration }}. Repair the time synchronisation of the
               control plane's nodes.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenclocksdiffer
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenclocksdiffer
         - alert: LockwardenFrozenView
           expr: max by (cluster, namespace) (lockwarden_api_server_frozen_view) > 0
           for: 2m
@@ -95,7 +95,7 @@ spec:
             description:
               Thefts are still rejected while lockwarden runs. Set fences to Warn, and run `lockwarden status`
               for the repair.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfrozenview
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenfrozenview
         - alert: LockwardenUnconfined
           expr: max by (cluster, namespace) (lockwarden_account_unconfined) > 0
           for: 10m
@@ -106,7 +106,7 @@ spec:
             description:
               Locks are still protected, but a stolen token could block the cluster or read Secrets. Run
               `lockwarden status` for the cause.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunconfined
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenunconfined
         - alert: LockwardenLockedOut
           expr: max by (cluster, namespace) (lockwarden_locked_out_locks) > 0
           for: 45s
@@ -117,7 +117,7 @@ spec:
             description:
               The programs of {{ $value }} locks do no work. `lockwarden status` names the lock, the rule and
               the next step.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockedout
         - alert: LockwardenSuspended
           expr: max by (cluster, namespace, user, reason, until) (lockwarden_suspension_info) == 1
           labels:
@@ -127,7 +127,7 @@ spec:
             description:
               '{{ $labels.user }} has suspended it until {{ $labels.until }}: {{ $labels.reason }}. Run
               `lockwarden resume` when that reason no longer holds.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardensuspended
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardensuspended
         - alert: LockwardenAbsent
           expr:
             group by (cluster) (last_over_time(lockwarden_ready[1d])) unless group by (cluster) (lockwarden_ready ==
@@ -142,7 +142,7 @@ spec:
               At most the stand-in protects locks, and where a policy fails closed nobody takes a lock.
               `lockwarden status` names the cause and the next step. If the replicas are ready, check that
               Prometheus can reach their port 8080.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenabsent
         - alert: LockwardenReplicaNotReady
           expr: lockwarden_ready == 0
           for: 10m
@@ -154,7 +154,7 @@ spec:
               '{{ $labels.instance }} has not been ready for ten minutes; the others answer. `/readyz?verbose`
               on its port 8080 names the condition and why. It can wait for the morning as long as another
               replica is ready.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicanotready
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenreplicanotready
         - alert: LockwardenReplicaMissing
           expr: |-
             count by (cluster, namespace) (lockwarden_ready)
@@ -168,7 +168,7 @@ spec:
               '{{ $value }} replicas are scraped, and most of the last hour there were more. If nobody has made
               the Deployment smaller, see why its pods do not run. It can wait for the morning as long as two
               are left.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicamissing
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenreplicamissing
         - alert: LockwardenCertificateNearEnd
           expr: |-
             lockwarden_certificate_expiration_timestamp_seconds{certificate="leaf"} - time() < 7 * 86400
@@ -182,7 +182,7 @@ spec:
             description:
               The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration
               }}. `lockwarden certs status` says what blocks the renewal. It can wait for the morning.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificatenearend
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardencertificatenearend
         - alert: LockwardenCertificateEnds
           expr: lockwarden_certificate_expiration_timestamp_seconds - time() < 86400
           for: 5m
@@ -194,7 +194,7 @@ spec:
               The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration
               }}; then API servers do not trust it, and at most the stand-in protects locks. `lockwarden certs
               status` says what blocks the renewal.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardencertificateends
         - alert: LockwardenNoLeader
           expr: max by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) == 0
           for: 5m
@@ -205,7 +205,7 @@ spec:
             description:
               Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look
               for `election` in the logs; the Lease is named `lockwarden`. It can wait for the morning.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennoleader
         - alert: LockwardenTwoLeaders
           expr: sum by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) > 1
           for: 2m
@@ -217,7 +217,7 @@ spec:
               '{{ $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either
               two installations share one Prometheus without a `cluster` label, or this is a defect. Report it
               with the logs of the pods.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardentwoleaders
         - alert: LockwardenRejectionsSpike
           expr: |-
             sum by (cluster, namespace, kind, reason) (
@@ -234,7 +234,7 @@ spec:
               minutes for {{ $labels.reason }}. Look for `lock write rejected` in the logs: who, which lock,
               why. Usually a client keeps retrying a theft, so do not relax a policy to end this alert. It can
               wait for the morning as long as the lock's holder works."
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenrejectionsspike
         - alert: LockwardenSharedIdentity
           expr: max by (cluster, namespace) (lockwarden_shared_identity_locks) > 0
           labels:
@@ -245,7 +245,7 @@ spec:
               '{{ $value }} locks seem to be renewed by several processes that use the same identity, so all of
               them work as leaders. `lockwarden locks -A` names the locks, and prints a policy that leaves one
               leader. The cure is a unique identity for each process.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardensharedidentity
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardensharedidentity
         - alert: LockwardenLockFlapping
           expr: max by (cluster, namespace, kind) (lockwarden_flapping_locks) > 0
           for: 5m
@@ -257,7 +257,7 @@ spec:
               '{{ $value }} locks of kind {{ $labels.kind }} were lost four times or more within ten minutes:
               their programs lead in turns and get little done. Look at the candidates: crash loops, API
               servers that are slow to answer, leases that are too short.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockflapping
         - alert: LockwardenNearMisses
           expr: max by (cluster, namespace) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
           for: 1m
@@ -268,7 +268,7 @@ spec:
             description:
               At least three times within an hour, a leader did not renew for more than half of its lease. A
               slightly longer pause will cost it the lock. `lockwarden locks -A` names the locks.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennearmisses
         - alert: LockwardenLockWithoutLeader
           expr: max by (cluster, namespace) (lockwarden_leaderless_locks) > 0
           for: 5m
@@ -279,7 +279,7 @@ spec:
             description:
               '{{ $value }} locks have had no leader for five minutes, so their programs do no work.
               `lockwarden diagnose -A` says which locks, why, and what to change.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockwithoutleader
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockwithoutleader
         - alert: LockwardenWatchLag
           expr: |-
             histogram_quantile(0.9,
@@ -294,7 +294,7 @@ spec:
               '{{ $labels.instance }} sees one in ten writes to locks of kind {{ $labels.kind }} more than {{
               $value | humanize }} s late. Fewer early takeovers are rejected; nothing else suffers. Look at
               the load of API servers and of the pod.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenwatchlag
         - alert: LockwardenWatchSilent
           expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1
           for: 2m
@@ -308,7 +308,7 @@ spec:
               policies of that kind have no effect. Look for `watch on locks interrupted` or `watch on
               policies interrupted` in its log; a permission may be missing. Grant it before you delete a pod,
               because a new replica may not become ready without it.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenwatchsilent
         - alert: LockwardenUnjudged
           expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
           labels:
@@ -319,7 +319,7 @@ spec:
               '{{ $value | humanize }} reviews of {{ $labels.instance }} were not checked within ten minutes
               ({{ $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement
               failed` with its stack. It can wait for the morning.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenunjudged
         - alert: LockwardenSlow
           expr: >-
             histogram_quantile(0.99,
@@ -333,7 +333,7 @@ spec:
             description:
               One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s;
               after 2 s the write passes unchecked. Look at its CPU (is there a limit?) and its event loop.
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenslow
         - alert: LockwardenLogLinesDropped
           expr: increase(lockwarden_log_lines_dropped_total[10m]) > 0
           labels:
@@ -344,7 +344,7 @@ spec:
               "{{ $labels.instance }} could not write {{ $value | humanize }} lines within ten minutes,
               possibly including rejections; the metrics still count them. Look at the node's disk and at what
               reads its logs."
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenloglinesdropped
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenloglinesdropped
         - alert: LockwardenEventsDropped
           expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
           labels:
@@ -355,4 +355,4 @@ spec:
               '{{ $labels.instance }} dropped {{ $value | humanize }} Events ({{ $labels.cause }}). The log has
               them. `notWritten`: look for `events not written`; a permission or a quota may be missing. It
               can wait for the morning.'
-            runbook_url: https://repository.invalid/docs/alerts.md#lockwardeneventsdropped
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardeneventsdropped

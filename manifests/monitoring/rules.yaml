@@ -1,5 +1,5 @@
 # Alerts about lockwarden, as a rules file of Prometheus. The PrometheusRule beside it is made from this file (`npm run generate`), and
-# docs/alerts.md has a section for each alert: what it means, and what to do at three in the morning.
+# docs/reference/alerts.md has a section for each alert: what it means, and what to do at three in the morning.
 #
 # Each alert keeps the label `namespace`, because an AlertmanagerConfig gets only the alerts of its own namespace. Some Prometheus setups
 # add a `cluster` label. The rules also work without either.
@@ -17,7 +17,7 @@ groups:
           description: >-
             {{ $labels.instance }} has had no proof for two minutes that the API server calls lockwarden. Elections go on, unless a
             policy fails closed. Look for `canary not proven` in its log, whose `remedy` says what to do.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennotcalled
       - alert: LockwardenFailing
         # LIMIT: a replica recovers from a restart of the API server in less than a minute.
         expr: max by (cluster, namespace, task) (lockwarden_failing) > 0
@@ -29,7 +29,7 @@ groups:
           description: >-
             The task {{ $labels.task }} fails at a replica. `lockwarden status` shows the API server's reason, which is usually a missing
             permission, a quota or an admission rule. Elections go on.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenfailing
       - alert: LockwardenBypassed
         # `increase` misses what a process has counted before its first scrape, so a new one counts in full.
         expr: |-
@@ -44,7 +44,7 @@ groups:
           description: >-
             An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check
             that every API server reaches lockwarden's pods.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenbypassed
       - alert: LockwardenLockStolen
         # `increase` misses what a process has counted before its first scrape, so a new one counts in full.
         expr: |-
@@ -59,7 +59,7 @@ groups:
           description: >-
             Two processes may have led at once. The log names the lock and the writer:
             `kubectl logs -n {{ or $labels.namespace "NAMESPACE" }} -l app.kubernetes.io/name=lockwarden --tail=-1 | grep 'lock stolen'`.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockstolen
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockstolen
       - alert: LockwardenServerNotCalling
         expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0
         for: 2m
@@ -70,7 +70,7 @@ groups:
           description: >-
             Thefts in two steps pass through that server. The stand-in is awake, and rejects early takeovers of Leases. `lockwarden status`
             names the server and the cause.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenservernotcalling
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenservernotcalling
       - alert: LockwardenClocksDiffer
         expr: max by (cluster, namespace) (lockwarden_api_server_clock_skew_seconds) > 0
         for: 2m
@@ -80,7 +80,7 @@ groups:
           summary: The clocks of the API servers differ, so thefts and fenced writes may pass.
           description: >-
             They differ by at least {{ $value | humanizeDuration }}. Repair the time synchronisation of the control plane's nodes.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenclocksdiffer
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenclocksdiffer
       - alert: LockwardenFrozenView
         expr: max by (cluster, namespace) (lockwarden_api_server_frozen_view) > 0
         for: 2m
@@ -90,7 +90,7 @@ groups:
           summary: An API server's view of Leases is frozen, so the stand-in and fences do not work there.
           description: >-
             Thefts are still rejected while lockwarden runs. Set fences to Warn, and run `lockwarden status` for the repair.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfrozenview
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenfrozenview
       - alert: LockwardenUnconfined
         # LIMIT: longer than an upgrade, in which the image may arrive before the manifests.
         expr: max by (cluster, namespace) (lockwarden_account_unconfined) > 0
@@ -101,7 +101,7 @@ groups:
           summary: The limits or the confinement of lockwarden's account do not apply.
           description: >-
             Locks are still protected, but a stolen token could block the cluster or read Secrets. Run `lockwarden status` for the cause.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunconfined
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenunconfined
       - alert: LockwardenLockedOut
         # LIMIT: longer than the 20 s for which a single rejection counts, so that it does not wake anybody.
         expr: max by (cluster, namespace) (lockwarden_locked_out_locks) > 0
@@ -112,7 +112,7 @@ groups:
           summary: A lock has no leader, because lockwarden rejects its candidates.
           description: >-
             The programs of {{ $value }} locks do no work. `lockwarden status` names the lock, the rule and the next step.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockedout
       - alert: LockwardenSuspended
         expr: max by (cluster, namespace, user, reason, until) (lockwarden_suspension_info) == 1
         labels:
@@ -122,7 +122,7 @@ groups:
           description: >-
             {{ $labels.user }} has suspended it until {{ $labels.until }}: {{ $labels.reason }}. Run `lockwarden resume` when that reason no
             longer holds.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardensuspended
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardensuspended
       - alert: LockwardenAbsent
         # A cluster counts for a day after its last sample. `absent` is for a lockwarden that was never scraped, or not for longer.
         expr: >-
@@ -138,7 +138,7 @@ groups:
           description: >-
             At most the stand-in protects locks, and where a policy fails closed nobody takes a lock. `lockwarden status` names the
             cause and the next step. If the replicas are ready, check that Prometheus can reach their port 8080.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenabsent
       - alert: LockwardenReplicaNotReady
         expr: lockwarden_ready == 0
         # LIMIT: a replica that cannot list a kind of lock goes on without it after ten seconds; an image is pulled before it is scraped.
@@ -150,7 +150,7 @@ groups:
           description: >-
             {{ $labels.instance }} has not been ready for ten minutes; the others answer. `/readyz?verbose` on its port 8080 names the
             condition and why. It can wait for the morning as long as another replica is ready.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicanotready
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenreplicanotready
       - alert: LockwardenReplicaMissing
         # The median ignores the extra replica of a rollout, and follows a scale-down within half an hour.
         expr: |-
@@ -164,7 +164,7 @@ groups:
           description: >-
             {{ $value }} replicas are scraped, and most of the last hour there were more. If nobody has made the Deployment smaller, see why
             its pods do not run. It can wait for the morning as long as two are left.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicamissing
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenreplicamissing
       - alert: LockwardenCertificateNearEnd
         # LIMIT: a leaf is renewed when 10 of its 30 days are left, an authority when four months of its year are. Shorter lives need shorter limits.
         expr: |-
@@ -179,7 +179,7 @@ groups:
           description: >-
             The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. `lockwarden certs status` says
             what blocks the renewal. It can wait for the morning.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificatenearend
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardencertificatenearend
       - alert: LockwardenCertificateEnds
         expr: lockwarden_certificate_expiration_timestamp_seconds - time() < 86400
         for: 5m
@@ -190,7 +190,7 @@ groups:
           description: >-
             The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}; then API servers do not trust
             it, and at most the stand-in protects locks. `lockwarden certs status` says what blocks the renewal.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardencertificateends
       - alert: LockwardenNoLeader
         # LIMIT: an election takes a lease of 15 s and up to 4 s; three scrapes of half a minute have to agree.
         expr: max by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) == 0
@@ -202,7 +202,7 @@ groups:
           description: >-
             Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look for `election` in the logs; the
             Lease is named `lockwarden`. It can wait for the morning.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennoleader
       - alert: LockwardenTwoLeaders
         # LIMIT: replicas are scraped at different times, so two leaders may appear for one interval after an election.
         expr: sum by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) > 1
@@ -214,7 +214,7 @@ groups:
           description: >-
             {{ $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one
             Prometheus without a `cluster` label, or this is a defect. Report it with the logs of the pods.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardentwoleaders
       - alert: LockwardenRejectionsSpike
         # LIMIT: a rejected candidate retries every two to four seconds, so twenty rejections are about a minute of retries.
         # The first metric has the kind, and the second leaves out dry runs.
@@ -232,7 +232,7 @@ groups:
             {{ $value | humanize }} writes to locks of kind {{ $labels.kind }} were rejected within ten minutes for {{ $labels.reason }}.
             Look for `lock write rejected` in the logs: who, which lock, why. Usually a client keeps retrying a theft, so do not relax
             a policy to end this alert. It can wait for the morning as long as the lock's holder works.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenrejectionsspike
       - alert: LockwardenSharedIdentity
         # No `for`: a replica has seen the pattern in 16 renewals already, and counts a lock for a minute after the last one.
         expr: max by (cluster, namespace) (lockwarden_shared_identity_locks) > 0
@@ -243,7 +243,7 @@ groups:
           description: >-
             {{ $value }} locks seem to be renewed by several processes that use the same identity, so all of them work as leaders.
             `lockwarden locks -A` names the locks, and prints a policy that leaves one leader. The cure is a unique identity for each process.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardensharedidentity
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardensharedidentity
       - alert: LockwardenLockFlapping
         expr: max by (cluster, namespace, kind) (lockwarden_flapping_locks) > 0
         for: 5m
@@ -254,7 +254,7 @@ groups:
           description: >-
             {{ $value }} locks of kind {{ $labels.kind }} were lost four times or more within ten minutes: their programs lead in turns
             and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockflapping
       - alert: LockwardenNearMisses
         # Three or more. `increase` extrapolates, so two can give a little more than 2.
         expr: max by (cluster, namespace) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
@@ -266,7 +266,7 @@ groups:
           description: >-
             At least three times within an hour, a leader did not renew for more than half of its lease. A slightly longer pause
             will cost it the lock. `lockwarden locks -A` names the locks.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennearmisses
       - alert: LockwardenLockWithoutLeader
         expr: max by (cluster, namespace) (lockwarden_leaderless_locks) > 0
         for: 5m
@@ -277,7 +277,7 @@ groups:
           description: >-
             {{ $value }} locks have had no leader for five minutes, so their programs do no work. `lockwarden diagnose -A` says which
             locks, why, and what to change.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockwithoutleader
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockwithoutleader
       - alert: LockwardenWatchLag
         # LIMIT: the tolerance is one second. If the watch lags more, expiry becomes uncertain, and uncertain takeovers are allowed.
         expr: |-
@@ -292,7 +292,7 @@ groups:
           description: >-
             {{ $labels.instance }} sees one in ten writes to locks of kind {{ $labels.kind }} more than {{ $value | humanize }} s late. Fewer
             early takeovers are rejected; nothing else suffers. Look at the load of API servers and of the pod.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenwatchlag
       - alert: LockwardenWatchSilent
         # The age of the last event proves nothing, because some API servers send no bookmarks for a kind that nobody writes. A replica
         # compares a silent watch with a list, and reports it as disconnected unless it has missed nothing.
@@ -307,7 +307,7 @@ groups:
             with the times in their managedFields, and changes to policies of that kind have no effect. Look for `watch on locks interrupted`
             or `watch on policies interrupted` in its log; a permission may be missing. Grant it before you delete a pod, because a new
             replica may not become ready without it.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenwatchsilent
       - alert: LockwardenUnjudged
         expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
         labels:
@@ -317,7 +317,7 @@ groups:
           description: >-
             {{ $value | humanize }} reviews of {{ $labels.instance }} were not checked within ten minutes ({{ $labels.cause }}). `late`: give it
             more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenunjudged
       - alert: LockwardenSlow
         # LIMIT: an API server waits two seconds. Answers that take a quarter of that leave no room for load spikes.
         expr: |-
@@ -332,7 +332,7 @@ groups:
           description: >-
             One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s; after 2 s the write passes unchecked.
             Look at its CPU (is there a limit?) and its event loop.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenslow
       - alert: LockwardenLogLinesDropped
         expr: increase(lockwarden_log_lines_dropped_total[10m]) > 0
         labels:
@@ -342,7 +342,7 @@ groups:
           description: >-
             {{ $labels.instance }} could not write {{ $value | humanize }} lines within ten minutes, possibly including rejections; the
             metrics still count them. Look at the node's disk and at what reads its logs.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenloglinesdropped
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenloglinesdropped
       - alert: LockwardenEventsDropped
         expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
         labels:
@@ -352,4 +352,4 @@ groups:
           description: >-
             {{ $labels.instance }} dropped {{ $value | humanize }} Events ({{ $labels.cause }}). The log has them. `notWritten`:
             look for `events not written`; a permission or a quota may be missing. It can wait for the morning.
-          runbook_url: https://repository.invalid/docs/alerts.md#lockwardeneventsdropped
+          runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardeneventsdropped

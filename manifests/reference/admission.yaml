@@ -1,5 +1,5 @@
 # For reading only: do not apply this file. It has the webhooks and the stand-in of a default installation, as the leader fills them in.
-# Only the CA bundle is left out. docs/outages.md#what-intercepts-writes explains each part.
+# Only the CA bundle is left out. docs/reference/outages.md#what-intercepts-writes explains each part.
 # The expressions have the same syntax trees as the leader's, which have more brackets and no indentation. To read them:
 # - A line that begins with an operator belongs to the lines of the same indentation. Deeper lines bind tighter.
 # - `a.?b.orValue(c)` is the field b of a, or c if it is missing. `[value].exists(name, ...)` gives a name to a value.

@@ -1,6 +1,6 @@
 /**
- * The content of the CA Secret. It holds every key and certificate of a rotation, so each step is a single write, and a leader that dies
- * between two steps leaves nothing half done.
+ * The content of the Secret in which lockwarden keeps its own CA and the *leaf*, the TLS certificate that replicas serve. It holds all keys
+ * and certificates, so each step of a rotation is a single write, and a leader that dies between two steps leaves nothing half done.
  */
 import { distinctCertificates } from './bundle.ts';
 import {

@@ -38,7 +38,7 @@ const caExtensions = [
 export async function generateNamedKeyPair(name: string): Promise<NamedKeyPair> {
   const isExtractable = true;
   const keys = await webcrypto.subtle.generateKey(algorithm, isExtractable, ['sign', 'verify']);
-  const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
+  const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' });
   return { ...keys, name, keyPem };
 }
 

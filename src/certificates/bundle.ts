@@ -26,11 +26,12 @@ export function bundleToPublish(offer: CertificateOffer, facts: TrustState): str
   const { caPem } = offer;
   if (caPem === '') return null;
   const needed = neededByReplicas(offer, facts);
-  const extra = publishedCasExcept(caPem, facts).filter((each) => needed?.includes(each.fingerprint) ?? true);
+  const mayBeNeeded = ({ fingerprint }: Certificate) => needed === null || needed.includes(fingerprint);
+  const extra = publishedCasExcept(caPem, facts).filter(mayBeNeeded);
   if (needed !== null && extra.length === 0) return caPem;
-  const wide = caPem + pemOf(extra.slice(0, extraAuthoritiesMax));
+  const wanted = caPem + pemOf(extra.slice(0, extraAuthoritiesMax));
   // Reuse a published bundle with the same CAs in another order: reordering would restart the wait for API servers.
-  return facts.bundles.find((each) => trustsAll(each, wide) && trustsAll(wide, each)) ?? wide;
+  return facts.bundles.find((each) => trustsAll(each, wanted) && trustsAll(wanted, each)) ?? wanted;
 }
 
 /** The fingerprints of the CAs that live replicas need. Null if they are unknown, so that every published CA must stay. */
@@ -38,11 +39,8 @@ function neededByReplicas(
   { leaf, isUnconfirmed }: CertificateOffer,
   { replicas }: TrustState,
 ): string[] | null {
-  // Replicas of earlier releases report only their leaf, not the CAs that they need.
-  const silent = replicas.filter(({ needs }) => needs === undefined);
   if (leaf === null || isUnconfirmed || replicas.length === 0) return null;
-  const hasUnknownNeeds = replicasWithoutLeaf(leaf, silent).length > 0;
-  if (hasUnknownNeeds) return null;
+  if (replicas.some(({ needs }) => needs === undefined)) return null;
   return replicas.flatMap(({ needs }) => needs ?? []);
 }
 
@@ -75,7 +73,6 @@ export function trustsAll(bundle: string, caPem: string): boolean {
   return casMissingFrom(bundle, caPem).length === 0;
 }
 
-/** The CAs of `caPem` that `bundle` lacks. */
 export function casMissingFrom(bundle: string, caPem: string): readonly Certificate[] {
   const trusted = new Set(splitBundle(bundle).map(({ fingerprint }) => fingerprint));
   return splitBundle(caPem).filter(({ fingerprint }) => !trusted.has(fingerprint));

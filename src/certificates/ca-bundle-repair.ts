@@ -1,6 +1,6 @@
 /**
- * Lets a follower add its own CA to the `caBundle`, for when there is no leader or the leader uses another CA. This is safe for any
- * replica, because no CA is removed.
+ * Lets a replica that does not lead add its own CA to the webhooks' `caBundle`, for when there is no leader or the leader uses another CA.
+ * This is safe for any replica, because no CA is removed.
  */
 import { splitBundle, widenBundle } from './bundle.ts';
 import { messageOf } from '../runtime/errors.ts';
@@ -69,7 +69,7 @@ export class CaBundleRepair {
       logger.warn({ authorities: splitBundle(needed).length }, 'trust widened in the place of a leader');
     } catch (error) {
       // The watch will deliver a concurrent change or deletion.
-      if (isKubeError(error, 'conflict') || isKubeError(error, 'not-found')) return;
+      if (isKubeError(error, 'conflict', 'not-found')) return;
       logger.warn({ reason: messageOf(error) }, 'trust not widened');
     }
   }

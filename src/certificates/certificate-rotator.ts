@@ -1,8 +1,8 @@
 /**
- * The leader's loop that plans the next rotation step and writes its result to the CA Secret. Each step is one write, so the leader may
- * change between any two.
+ * The leader's loop that renews lockwarden's CA and serving certificate. It plans the next step of a rotation, and writes the result to the
+ * CA Secret. Each step is one write, so the leader may change between any two.
  */
-import { isKubeError, KubeError } from '../kube-client/errors.ts';
+import { KubeError, isWriteRace } from '../kube-client/errors.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
@@ -61,7 +61,8 @@ export class CertificateRotator implements LeaderTask {
    */
   stepAsFollower(): void {
     const fence = Math.max(0, fencingTokenOf(this.#options.store.secret ?? null));
-    this.#stepping ??= this.#check({ fence, guard: () => undefined, remainingMs: () => Infinity })
+    const endlessTerm: WriterTerm = { fence, guard: () => undefined, remainingMs: () => Infinity };
+    this.#stepping ??= this.#check(endlessTerm)
       .catch((error: unknown) => this.#failed(error, tickMs))
       .finally(() => {
         this.#stepping = null;
@@ -73,6 +74,7 @@ export class CertificateRotator implements LeaderTask {
     await this.#stepping;
   }
 
+  /** Carries out the next step, if one is due. Resolves to the milliseconds until the next check. */
   async #check(term: WriterTerm, onPlan?: (plan: RotationPlan) => void): Promise<number> {
     const { store, view, issuer, onStep, logger } = this.#options;
     if (this.#mustRead) await store.refresh();
@@ -96,7 +98,7 @@ export class CertificateRotator implements LeaderTask {
     } catch (error) {
       this.#mustRead = true;
       // A concurrent write, such as a rotation request, is no failure: the next round plans again.
-      if (isKubeError(error, 'conflict') || isKubeError(error, 'already-exists')) return tickMs;
+      if (isWriteRace(error)) return tickMs;
       throw error;
     }
     logger.info({ step: action.kind, reason: action.why, fence: term.fence }, 'authority step');

@@ -67,8 +67,7 @@ function keyOf(x509: X509Certificate): Certificate['key'] {
 
 /** A certificate's common name, or its whole subject if it has none. */
 export function commonNameOf({ x509 }: Certificate): string {
-  // Node 22 returns undefined for an empty subject, although the property is declared as a string.
-  const parts = (x509.subject as string | undefined)?.split('\n') ?? [];
+  const parts = x509.subject.split('\n');
   return parts.find((part) => part.startsWith('CN='))?.slice('CN='.length) ?? parts.join(', ');
 }
 

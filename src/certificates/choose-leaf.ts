@@ -1,6 +1,6 @@
 /**
- * Chooses the leaf that a replica serves. It switches to the *offered* leaf, the one in its Secret or folder, as soon as every webhook's
- * `caBundle` trusts it.
+ * Chooses the TLS certificate (the *leaf*) that a replica serves. It switches to the *offered* leaf, the one in its Secret or folder, as
+ * soon as every webhook's `caBundle` trusts it.
  *
  * INVARIANT: a replica never switches to a leaf that has expired or, if there are webhooks, that no `caBundle` trusts. One that only some
  * trust is a last resort. A replica stops serving a leaf shortly before its expiry.
@@ -48,7 +48,7 @@ export function chooseLeaf(
   const offered = offer.leaf && assess(offer.leaf, facts);
   const served = servedLeaf && assess(servedLeaf, facts);
   const isGood = (candidate: Candidate): boolean =>
-    candidate.problem === null && candidate.leftMs > facts.lifetimes.breakGlassMs;
+    candidate.problem === null && candidate.leftMs > facts.lifetimes.selfIssueBeforeMs;
 
   if (offered !== null && isGood(offered)) {
     const isTooEarly = served !== null && isGood(served) && mustWait(served.leaf, offered.leaf, facts);
@@ -60,8 +60,8 @@ export function chooseLeaf(
 
   // INVARIANT: a replica issues its own leaf only if that would outlast the usable ones it has. Otherwise it would issue another at every
   // check.
-  const usableMs = [offered, served].map((each) => (each?.problem === null ? each.leftMs : expiryMarginMs));
-  const issuer = usableIssuer(offer, Math.max(...usableMs) + 1000, facts);
+  const usableMs = (each: Candidate | null) => (each?.problem === null ? each.leftMs : expiryMarginMs);
+  const issuer = usableIssuer(offer, Math.max(usableMs(offered), usableMs(served)) + 1000, facts);
   if (offered?.works && isBetter(offered, served)) return { ...offered, why, issuer };
   // Keep the served leaf even if no `caBundle` trusts it: an API server with an older configuration may accept it.
   if (served !== null && served.leftMs > expiryMarginMs) return { ...served, why, issuer };
@@ -69,13 +69,12 @@ export function chooseLeaf(
 }
 
 function assess(leaf: LeafCertificate, facts: TrustState): Candidate {
+  // Without webhooks there is no `caBundle`, and null makes `leafProblem` check only the leaf itself.
   const bundles = facts.bundles.length === 0 ? [null] : [...new Set(facts.bundles)];
   const soon = { ...facts, nowMs: facts.nowMs + expiryMarginMs };
-  const problems = bundles.map(
-    (bundle) =>
-      leafProblem(leaf, bundle, facts) ??
-      (leafProblem(leaf, bundle, soon) === null ? null : 'the certificate expires within seconds'),
-  );
+  const problemSoon = (bundle: string | null): string | null =>
+    leafProblem(leaf, bundle, soon) === null ? null : 'the certificate expires within seconds';
+  const problems = bundles.map((bundle) => leafProblem(leaf, bundle, facts) ?? problemSoon(bundle));
   const problem = problems.find((each) => each !== null) ?? null;
   return { leaf, leftMs: leaf.certificate.notAfterMs - facts.nowMs, problem, works: problems.includes(null) };
 }

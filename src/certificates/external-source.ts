@@ -67,11 +67,10 @@ export function folderSource(
     retryMs: pollMs,
     sleep,
   });
-  return externalSource(loop, options, (facts) =>
-    lastFailure === ''
-      ? files && parseExternalCertificate(files, facts)
-      : unusableOffer(`it cannot be read: ${lastFailure}`),
-  );
+  return externalSource(loop, options, (facts) => {
+    if (lastFailure !== '') return unusableOffer(`it cannot be read: ${lastFailure}`);
+    return files === null ? null : parseExternalCertificate(files, facts);
+  });
 }
 
 async function readFolder(path: string): Promise<CertificateFiles> {

@@ -14,7 +14,10 @@ const loadsMs = 3_000;
 
 export class FirstTrustWait {
   readonly #clock: MonotonicClock;
-  /** The latest time, by managedFields and the API server's clock, at which the `caBundle` may have changed. */
+  /**
+   * The latest time, by managedFields and the API server's clock, at which the `caBundle` may have changed. Infinity if that is not known,
+   * which gives the full wait, and -Infinity if no wait is needed.
+   */
   #writtenMs = -Infinity;
   /** When the wait ends, on the monotonic clock. Null while the replica serves no leaf. */
   #trustedAt: number | null = null;
@@ -38,8 +41,9 @@ export class FirstTrustWait {
    */
   isAwaited(isServing: boolean, nowMs: number): boolean {
     const at = this.#clock.monotonicMs();
-    if (isServing) this.#trustedAt ??= at + loadsMs - Math.max(0, nowMs - this.#writtenMs);
+    const sinceWriteMs = Math.max(0, nowMs - this.#writtenMs);
+    if (isServing) this.#trustedAt ??= at + loadsMs - sinceWriteMs;
     else this.#trustedAt = null;
-    return at < (this.#trustedAt ?? -Infinity);
+    return this.#trustedAt !== null && at < this.#trustedAt;
   }
 }

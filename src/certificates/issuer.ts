@@ -5,12 +5,6 @@
 import { carryOutStep } from './carry-out.ts';
 import { issueLeaf } from './leaf.ts';
 
-export interface CertificateIssuer {
-  readonly carryOut: typeof carryOutStep;
-  readonly newLeaf: typeof issueLeaf;
-}
+export const webCryptoIssuer = { carryOut: carryOutStep, newLeaf: issueLeaf } as const;
 
-export const webCryptoIssuer: CertificateIssuer = {
-  carryOut: carryOutStep,
-  newLeaf: issueLeaf,
-};
+export type CertificateIssuer = typeof webCryptoIssuer;

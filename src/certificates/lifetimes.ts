@@ -12,7 +12,7 @@ export interface CertificateLifetimes {
   /** How long a replaced CA stays in the `caBundle` after every replica was seen serving a leaf of the new one. */
   readonly retireAfterMs: number;
   /** If no leader has renewed the leaf by this long before its expiry, each replica issues its own. */
-  readonly breakGlassMs: number;
+  readonly selfIssueBeforeMs: number;
 }
 
 const hourMs = 3_600_000;
@@ -27,7 +27,7 @@ export const defaultLifetimes: CertificateLifetimes = {
   publishDwellMs: 30_000,
   retireAfterMs: dayMs,
   // LIMIT: by then the leader has failed to renew the leaf for nine days, and a day is left to investigate.
-  breakGlassMs: dayMs,
+  selfIssueBeforeMs: dayMs,
 };
 
 /** A certificate is renewed when this fraction of its lifetime is left. */
@@ -40,12 +40,12 @@ const backdateMs = hourMs;
 
 /** The lifetimes for an external certificate. Replicas lack the key of an external CA, so they cannot issue their own leaves. */
 export function externalLifetimes(publishDwellMs: number): CertificateLifetimes {
-  return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
+  return { ...defaultLifetimes, publishDwellMs, selfIssueBeforeMs: 0 };
 }
 
 /** Says why the lifetimes do not fit together, in terms of their flags. Null if they do. */
 export function lifetimesProblem(lifetimes: CertificateLifetimes): string | null {
-  const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
+  const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, selfIssueBeforeMs } = lifetimes;
   // LIMIT: fifty years keep every date within the four-digit year of X.509.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
     return '--ca-validity and --retire-after must be at most 50 years';
@@ -55,8 +55,8 @@ export function lifetimesProblem(lifetimes: CertificateLifetimes): string | null
   if (caValidityMs * renewFraction <= 2 * publishDwellMs)
     return `the last third of --ca-validity must be longer than twice --publish-dwell (${formatTimeSpan(publishDwellMs)})`;
   // INVARIANT: the leader has time to renew the leaf, and API servers to load a new CA, before replicas issue their own leaves.
-  if (leafValidityMs * renewFraction <= publishDwellMs + breakGlassMs)
-    return `the last third of --certificate-validity must be longer than --publish-dwell (${formatTimeSpan(publishDwellMs)}) plus a reserve of ${formatTimeSpan(breakGlassMs)}`;
+  if (leafValidityMs * renewFraction <= publishDwellMs + selfIssueBeforeMs)
+    return `the last third of --certificate-validity must be longer than --publish-dwell (${formatTimeSpan(publishDwellMs)}) plus a reserve of ${formatTimeSpan(selfIssueBeforeMs)}`;
   return null;
 }
 

@@ -28,14 +28,14 @@ export function certificateNamesOf(
   const permitted = bases(constraints?.permittedSubtrees);
   const excluded = bases(constraints?.excludedSubtrees);
   return {
-    own: [...own].flatMap(checkedName),
-    permitted: permitted.flatMap(checkedName),
-    excluded: excluded.flatMap(checkedName),
-    hasOtherConstraints: [...permitted, ...excluded].some((each) => checkedName(each).length === 0),
+    own: [...own].flatMap(namesThatGoChecks),
+    permitted: permitted.flatMap(namesThatGoChecks),
+    excluded: excluded.flatMap(namesThatGoChecks),
+    hasOtherConstraints: [...permitted, ...excluded].some((each) => namesThatGoChecks(each).length === 0),
   };
 }
 
-function checkedName(name: GeneralName): readonly Name[] {
+function namesThatGoChecks(name: GeneralName): readonly Name[] {
   const { dNSName: dns, iPAddress: ip, rfc822Name: email, uniformResourceIdentifier: uri } = name;
   return Object.entries({ dns, ip, email, uri }).flatMap(([type, value]) =>
     value === undefined ? [] : { type: type as Name['type'], value },
@@ -50,13 +50,13 @@ export function firstForbiddenName(
   const isForbidden = (name: Name): boolean => {
     const ofType = permitted.filter(({ type }) => type === name.type);
     const isUnpermitted = ofType.length > 0 && !ofType.some((each) => contains(each, name));
-    return isUnpermitted || excluded.some((each) => contains(each, name) || mayMatch(name, each));
+    return isUnpermitted || excluded.some((each) => contains(each, name) || isWildcardFor(name, each));
   };
   return names.find(isForbidden)?.value ?? null;
 }
 
 /** Whether `name` is a wildcard that could match an excluded name, which makes it forbidden too. */
-function mayMatch(name: Name, { type, value }: Name): boolean {
+function isWildcardFor(name: Name, { type, value }: Name): boolean {
   return type === 'dns' && name.value.toLowerCase() === value.toLowerCase().replace(/^[^.]*\./, '*.');
 }
 

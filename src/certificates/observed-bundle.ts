@@ -27,7 +27,7 @@ export interface TrustState {
   readonly lifetimes: CertificateLifetimes;
 }
 
-interface ClusterViewOptions extends Pick<TrustState, 'hosts' | 'lifetimes'> {
+interface TrustObserverOptions extends Pick<TrustState, 'hosts' | 'lifetimes'> {
   readonly clock: MonotonicClock;
   readonly nowMs: () => number | null;
   readonly replicas: () => TrustState['replicas'];
@@ -35,10 +35,10 @@ interface ClusterViewOptions extends Pick<TrustState, 'hosts' | 'lifetimes'> {
 }
 
 export class TrustObserver {
-  readonly #options: ClusterViewOptions;
+  readonly #options: TrustObserverOptions;
   #observed: { readonly bundles: readonly string[]; readonly at: number } | null = null;
 
-  constructor(options: ClusterViewOptions) {
+  constructor(options: TrustObserverOptions) {
     this.#options = options;
   }
 

@@ -1,6 +1,6 @@
 /**
- * Plans the next step of a rotation from the CA Secret and the observed cluster alone. The planner keeps no state, so a new leader
- * continues where the previous one stopped.
+ * Plans the next step in renewing lockwarden's CA and serving certificate, from the CA Secret and the observed cluster alone. The planner
+ * keeps no state, so a new leader continues where the previous one stopped.
  *
  * A CA rotation has these steps:
  * - `prepare`: store the next CA in the Secret.
@@ -102,12 +102,12 @@ export function planRotation(facts: RotationPlanInput): RotationPlan {
     authority.kind === 'state'
       ? allSteps.flatMap((step) => step(authority.state, facts) ?? [])
       : [createStep(facts)];
-  const actions = [bundleAction(facts), steps.find((step) => 'writes' in step)].filter(
-    (each) => each != null,
-  );
+  const dueStep = steps.find((step) => 'writes' in step);
+  const pendingSteps = steps.filter((step) => 'what' in step);
+  const actions = [bundleAction(facts), dueStep].filter((each) => each != null);
   const next =
     actions[0] === undefined
-      ? waitToReport(steps.filter((step) => 'what' in step))
+      ? waitToReport(pendingSteps)
       : waiting(actions[0].kind, nowMs, actions.map(({ why }) => why).join('; '));
   return { phase: rotationPhaseOf(facts), actions, next };
 }
@@ -157,7 +157,8 @@ function createStep(facts: RotationPlanInput): CaSecretAction {
       : due('create', 'there is no authority yet', request?.token);
   // INVARIANT: if the Secret was lost while replicas still serve leaves of its CA, they keep those until API servers trust the new CA.
   const isServing = replicas.some(({ servesLeaf }) => servesLeaf !== null);
-  return { ...action, serveAtOnce: !isServing || publishedCasExcept('', facts).length === 0 };
+  const isAnyCaPublished = publishedCasExcept('', facts).length > 0;
+  return { ...action, serveAtOnce: !isServing || !isAnyCaPublished };
 }
 
 function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
@@ -250,7 +251,7 @@ function retireStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   const { nowMs, lifetimes } = facts;
   const { retired, confirmedAtMs } = state;
   if (retired.length === 0) return null;
-  const atMs = (confirmedAtMs ?? Infinity) + lifetimes.retireAfterMs;
+  const atMs = confirmedAtMs === null ? Infinity : confirmedAtMs + lifetimes.retireAfterMs;
   const wait = waitForReplicas('retire', state, facts);
   if (nowMs >= atMs && wait === null)
     return due('retire', 'every replica has served under the new authority for long enough');

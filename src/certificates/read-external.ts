@@ -62,15 +62,15 @@ function missingFiles(files: CertificateFiles): string {
 /** Converts a certificate or a key to PEM. Content that is neither PEM nor DER is left for the parser to reject. */
 function toPem(bytes: Buffer): string {
   // DER begins with 0x30, the tag of an ASN.1 SEQUENCE, which is the character `0` in text.
-  const types = bytes[0] === 0x30 ? (['x509', 'pkcs8', 'pkcs1', 'sec1'] as const) : (['text'] as const);
+  const isDer = bytes[0] === 0x30;
+  const types = isDer ? (['x509', 'pkcs8', 'pkcs1', 'sec1'] as const) : (['text'] as const);
   for (const type of types) {
     try {
       if (type === 'text') return decodeText(bytes);
       if (type === 'x509') return new X509Certificate(bytes).toString();
-      return createPrivateKey({ key: bytes, format: 'der', type })
-        .export({ type: 'pkcs8', format: 'pem' })
-        .toString();
+      return createPrivateKey({ key: bytes, format: 'der', type }).export({ type: 'pkcs8', format: 'pem' });
     } catch (error) {
+      // This header alone makes `keyProblem` say that the key is encrypted.
       if (systemErrorCodeOf(error) === 'ERR_MISSING_PASSPHRASE')
         return '-----BEGIN ENCRYPTED PRIVATE KEY-----\n';
     }
@@ -96,5 +96,6 @@ function hint(wanted: string, text: string): string {
   const labels = [...text.matchAll(/^-----BEGIN ([A-Z0-9 ]{1,40})-----/gm)].map(([, label]) => label ?? '');
   if (labels.some((label) => label.endsWith(wanted))) return '';
   if (labels.length > 0) return ` (it holds: ${[...new Set(labels)].join(', ')})`;
+  // The file is DER, but `toPem` has found neither a certificate nor a key in it.
   return text.startsWith('0') ? ' (a PKCS #12 file has to be taken apart first, with `openssl pkcs12`)' : '';
 }

@@ -23,7 +23,7 @@ export const caSecretName = 'lockwarden-certs';
  * request.
  */
 export const rotateAnnotation = 'lockwarden.dev/rotate';
-/** The annotation with the `leaseTransitions` of the leader that wrote last. Replicas of lockwarden 0.1 check it as a fencing token. */
+/** The annotation with the `leaseTransitions` of the leader that wrote last. */
 const fenceAnnotation = 'lockwarden.dev/fence';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'authority' };
 

@@ -1,7 +1,8 @@
 /**
- * Keeps this replica's leaf up to date. It is chosen again whenever its source or the webhook configuration changes, and as time passes.
- * Replacing it drops no connection.
+ * Keeps this replica's TLS certificate (the *leaf*) up to date. It is chosen again whenever its source or the webhook configuration
+ * changes, and as time passes. Replacing it drops no connection.
  */
+import { soleValueOf } from '../runtime/lists.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import { messageOf } from '../runtime/errors.ts';
@@ -75,8 +76,7 @@ export class LeafReloader extends Loop {
     if (bundle !== null || isStandalone) return bundle;
     // A leader without a usable CA must still update the configuration for policies, so it reuses the published bundle. If the webhooks'
     // bundles differ, it reuses none, because any could be a manual edit.
-    const [published = null, ...others] = new Set(view.bundles);
-    return others.length > 0 ? null : published;
+    return soleValueOf(view.bundles);
   }
 
   async #check(signal: AbortSignal): Promise<number> {

@@ -1,11 +1,12 @@
 /**
- * Predicts whether an API server would accept a leaf in a TLS handshake, and until when.
+ * Predicts whether an API server would accept a replica's certificate (the *leaf*) in a TLS handshake, and until when.
  *
  * The rules are those of Go's crypto/x509 and crypto/tls, and a test compares this code with Go. At least one path from the leaf to a
  * certificate in the `caBundle` must be valid.
  * LIMIT: a CA's `requireExplicitPolicy` constraint is not checked.
  */
 import { isIP } from 'node:net';
+import { formatRfc3339Seconds } from '../text/print/words.ts';
 import { splitBundle } from './bundle.ts';
 import {
   chainPemOf,
@@ -145,11 +146,10 @@ function handshakeProblem({ certificate: leaf, intermediates }: LeafCertificate)
 function pathProblem(path: Path, nowMs: number): string | null {
   for (const [index, each] of path.entries()) {
     const isAnchor = index === path.length - 1;
-    const flaw =
-      flawAt(each, nowMs) ??
-      // A verifier does not check the root's signature.
-      (isAnchor ? null : each.details.flaws.signature) ??
-      (index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor));
+    // A verifier does not check the root's signature.
+    const signatureFlaw = isAnchor ? null : each.details.flaws.signature;
+    const issuerFlaw = index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor);
+    const flaw = flawAtAnyPosition(each, nowMs) ?? signatureFlaw ?? issuerFlaw;
     if (flaw !== null) return `${describeCertificate(each, path[0])} ${flaw}`;
     const below = path.slice(0, index).flatMap(({ details }) => details.names.own);
     const name = firstForbiddenName(each.details.names, below);
@@ -158,15 +158,15 @@ function pathProblem(path: Path, nowMs: number): string | null {
   return null;
 }
 
-/** Finds a flaw that counts at any position in a path, such as an expiry or a weak key. */
-function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, nowMs: number): string | null {
+function flawAtAnyPosition(certificate: Certificate, nowMs: number): string | null {
+  const { x509, key, details, notBeforeMs, notAfterMs } = certificate;
   const flaw = details.flaws.parsing ?? details.flaws.extension;
   if (flaw !== null) return flaw;
   const isKnownType = ['rsa', 'ec', 'ed25519'].includes(key.type);
   const isTooShort = (key.modulusLength ?? Infinity) < rsaBitsMin;
   if (!isKnownType || isTooShort) return unusableKey;
-  if (nowMs < notBeforeMs) return `is valid only from ${instant(notBeforeMs)}`;
-  if (nowMs >= notAfterMs) return `expired at ${instant(notAfterMs)}`;
+  if (nowMs < notBeforeMs) return `is valid only from ${formatRfc3339Seconds(notBeforeMs)}`;
+  if (nowMs >= notAfterMs) return `expired at ${formatRfc3339Seconds(notAfterMs)}`;
   // Despite its declared type, Node's `keyUsage` is null if the certificate has no extended key usage.
   const usages = (x509.keyUsage as readonly string[] | null | undefined) ?? [anyUsage];
   return usages.includes(serverAuth) || usages.includes(anyUsage) ? null : 'may not be used by servers';
@@ -189,8 +189,4 @@ export function describeCertificate(certificate: Certificate, leaf: Certificate)
   return certificate === leaf
     ? leafDescription
     : `the authority \`${commonNameOf(certificate).slice(0, 64)}\``;
-}
-
-function instant(ms: number): string {
-  return new Date(ms).toISOString().replace('.000Z', 'Z');
 }

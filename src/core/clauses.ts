@@ -1,4 +1,4 @@
-/** The text of each rule in docs/semantics.md. A test checks that it matches that document. */
+/** The text of each rule in docs/reference/rules.md. A test checks that it matches that document. */
 
 export const clauseTexts = {
   C3: 'with a holder, while the promise of a deleted lock is live, except as in C5: rejected (`PrematureRecreation`) if the holder is another identity, or the same identity from a pod that is proven not to be the holder. There is only a warning if it is not known who deleted the lock, or whether it was held since. The write is allowed if the process of the old holder has ended, or if the namespace was deleted and created again',
@@ -33,7 +33,7 @@ export const clauseTexts = {
   P5: '`DuplicateIdentity`: a second pod renews or releases a live lock under the identity of the pod that has it.',
 };
 
-/** The number of a clause in docs/semantics.md, such as `U15`. Each rule implements one or more. */
+/** The number of a clause in docs/reference/rules.md, such as `U15`. Each rule implements one or more. */
 export type SpecClauseId = keyof typeof clauseTexts;
 
 /** The clause of `staleRenewTime: Deny`. Neither waiting nor a release of the lock ends its rejections. */

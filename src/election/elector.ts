@@ -60,12 +60,8 @@ export { NotLeading, type ElectedTerm, type LiveTerm, type Term } from './term.t
 export { ElectionHealth } from './health.ts';
 export type { ElectionEnd, ElectionEvent, ElectionMetrics, ElectorOptions } from './options.ts';
 
-/** An event for the state machine, before the elector adds the time and a random number. */
-type UntimedEvent = StateMachineEvent extends infer E
-  ? E extends StateMachineEvent
-    ? Omit<E, 'at' | 'random'>
-    : never
-  : never;
+/** An event for the state machine, before the elector adds the time and a random number. The condition applies `Omit` to each kind. */
+type UntimedEvent<Each = StateMachineEvent> = Each extends unknown ? Omit<Each, 'at' | 'random'> : never;
 type LockResponse =
   | { readonly type: 'read'; readonly stored: StoredLease | null }
   | { readonly type: 'written'; readonly stored: StoredLease };
@@ -152,7 +148,8 @@ export class Elector {
   check(toleranceMs: number): Error | null {
     const now = this.#now();
     const leaseMs = this.#config.leaseDurationSeconds * 1000;
-    if ((replacedTermAgeMs(this.#state, now) ?? 0) >= leaseMs)
+    const replacedMs = replacedTermAgeMs(this.#state, now);
+    if (replacedMs !== null && replacedMs >= leaseMs)
       return new Error(
         `the leader of the election \`${this.name}\` was replaced, but its work has not stopped`,
       );
@@ -339,7 +336,7 @@ export class Elector {
         name: this.name,
         rules: this.#config,
         certainMs: () => this.#certainMs(),
-        doubt: () => this.#dispatch({ type: 'doubted' }),
+        renewEarly: () => this.#dispatch({ type: 'doubted' }),
         nextStep: () => this.#nextStep.promise,
       },
     );

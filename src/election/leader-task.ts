@@ -5,8 +5,8 @@ import type { Term } from './term.ts';
 export interface LeaderTask {
   /** Runs until the term ends, and never rejects. */
   run(term: Term): Promise<void>;
-  /** Tells the task that its inputs have changed, so that it reconciles at once instead of at its next interval. */
-  wake(): void;
+  /** Tells the task that its inputs have changed, so that it reconciles at once. A task that keeps its own pace has no such method. */
+  wake?(): void;
 }
 
 /** The options for a leader's writes. A write is sent only while leadership is guaranteed, and times out when that guarantee expires. */

@@ -1,6 +1,7 @@
 /** Records Kubernetes Events about leader changes on the election's Lease, where `kubectl describe lease` shows them. */
 import { hostname } from 'node:os';
 import type { KubeConnectionConfig } from '../kube-client/client.ts';
+import { truncateEventNote } from '../kube-client/event.ts';
 import type { EventsApiEvent } from '../kube-client/objects.ts';
 import { collectionPath } from '../kube-client/paths.ts';
 import { events } from '../kube-client/resources.ts';
@@ -9,11 +10,10 @@ import { responseBodyOf, leaseClientOf, type LeaseClient } from './lease-lock.ts
 import type { ElectionEvent } from './options.ts';
 
 /**
- * The API server's length limits for an Event's `reportingInstance` and `note`.
+ * The API server's length limit for an Event's `reportingInstance`.
  * SOURCE: pkg/apis/core/validation/events.go of Kubernetes
  */
 const instanceLengthMax = 128;
-const noteLengthMax = 1024;
 const timeoutMs = 5_000;
 
 /**
@@ -37,7 +37,7 @@ export function leaseEvents(
       type,
       reason,
       regarding,
-      note: message.slice(0, noteLengthMax),
+      note: truncateEventNote(message),
     };
     const path = collectionPath({ ...events, namespace });
     await responseBodyOf(client, { method: 'POST', path, body, timeoutMs });

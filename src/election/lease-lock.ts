@@ -105,7 +105,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     Object.keys(labels).length === 0 ? metadata : { ...metadata, labels: { ...metadata.labels, ...labels } };
   const send = async (request: KubeRequest): Promise<StoredLease> => {
     try {
-      return storedIn(await responseBodyOf(client, request));
+      return parseStoredLease(await responseBodyOf(client, request));
     } catch (error) {
       throw statusOf(error) === 409 ? new LeaseConflict(messageOf(error), { cause: error }) : error;
     }
@@ -188,7 +188,7 @@ const statusByKind: Partial<Record<KubeError['kind'], number>> = {
   'already-exists': 409,
 };
 
-function storedIn(body: unknown): StoredLease {
+function parseStoredLease(body: unknown): StoredLease {
   const object: LeaseObject = isObject(body) ? body : {};
   if (asText(object.metadata?.resourceVersion) === '') throw notALease();
   return { record: leaseRecordFromSpec(object.spec), object };

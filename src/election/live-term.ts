@@ -8,20 +8,20 @@ interface Election {
   /** For how much longer leadership is guaranteed; 0 if it is not. */
   readonly certainMs: () => number;
   /** Asks the elector to renew at once, instead of waiting for the retry period. */
-  readonly doubt: () => void;
+  readonly renewEarly: () => void;
   /** Resolves after the state machine's next event, or when leadership ends. */
   readonly nextStep: () => Promise<unknown>;
 }
 
 export function createLiveTerm(
   fields: Pick<ElectedTerm, 'signal' | 'fence' | 'token'>,
-  { name, rules, certainMs, doubt, nextStep }: Election,
+  { name, rules, certainMs, renewEarly, nextStep }: Election,
 ): LiveTerm {
   const { signal } = fields;
   const remainingMs = (): number => (signal.aborted ? 0 : certainMs());
   const isCertain = (needMs: number): boolean => {
     const leftMs = remainingMs();
-    if (leftMs === 0 && !signal.aborted) doubt();
+    if (leftMs === 0 && !signal.aborted) renewEarly();
     return leftMs > 0 && leftMs >= needMs;
   };
   return {

@@ -34,9 +34,9 @@ export function stepElection(
   event: StateMachineEvent,
 ): Step {
   const lost = hasLeadershipExpired(rules, before, event.at);
-  const first: Step = lost ? lose(before) : { state: before, effects: [] };
+  const first: Step = lost ? loseLeadership(before) : { state: before, effects: [] };
   const then = handleEvent(rules, first.state, event);
-  const { state, effects: reports } = report(then.state);
+  const { state, effects: reports } = reportHolder(then.state);
   const wake: StateMachineEffect = { type: 'wake', afterMs: wakeAfterMs(rules, state, event.at) };
   return { state, effects: [...first.effects, ...reports, ...then.effects, wake] };
 }
@@ -46,30 +46,30 @@ function handleEvent(rules: StateMachineConfig, state: ElectionState, event: Sta
     case 'started':
       return attempt(rules, state, event.at);
     case 'woke':
-      return woken(rules, state, event);
+      return onTimer(rules, state, event);
     case 'stopped':
       return stop(state);
     case 'doubted':
       return renewEarly(rules, state, event.at);
     case 'concluded':
-      return conclude(rules, state, event.at);
+      return releaseOrFinish(rules, state, event.at);
     case 'read':
     case 'written':
     case 'failed':
       // Any other response is a late one to a cancelled request.
       return state.request?.id === event.id
-        ? answer(rules, state, state.request, event)
+        ? onResponse(rules, state, state.request, event)
         : { state, effects: [] };
   }
 }
 
-function woken(rules: StateMachineConfig, state: ElectionState, event: StateMachineEvent): Step {
+function onTimer(rules: StateMachineConfig, state: ElectionState, event: StateMachineEvent): Step {
   const { request, phase } = state;
   const now = event.at.monotonicMs;
   if (phase.name === 'releasing' && now >= phase.until) return finish(state);
   if (request !== null) {
     if (now < request.until) return { state, effects: [] };
-    const { state: next, effects } = failed(rules, state, request, { ...event, conflict: false });
+    const { state: next, effects } = onFailure(rules, state, request, { ...event, conflict: false });
     return { state: next, effects: [{ type: 'cancel' }, ...effects] };
   }
   const tries = phase.name === 'acquiring' || phase.name === 'leading';
@@ -78,7 +78,7 @@ function woken(rules: StateMachineConfig, state: ElectionState, event: StateMach
 
 function stop(state: ElectionState): Step {
   const { phase } = state;
-  if (phase.name === 'acquiring') return end(state, 'stopped');
+  if (phase.name === 'acquiring') return endCandidacy(state, 'stopped');
   if (phase.name !== 'leading' || phase.closing) return { state, effects: [] };
   // A leader that is stopping goes on renewing, because the lease must not expire before its work has finished.
   return {
@@ -98,15 +98,14 @@ function renewEarly(rules: StateMachineConfig, state: ElectionState, at: ClockRe
   return attempt(rules, { ...state, phase: { ...phase, hurried: true } }, at);
 }
 
-function conclude(rules: StateMachineConfig, state: ElectionState, at: ClockReading): Step {
+function releaseOrFinish(rules: StateMachineConfig, state: ElectionState, at: ClockReading): Step {
   const { phase } = state;
   const isClosing = phase.name === 'leading' && phase.closing;
   if (phase.name !== 'ended' && !isClosing) return { state, effects: [] };
   if (!rules.releases || !state.mayHold) return finish(state);
   const until = (at.monotonicMs + rules.renewDeadlineMs) as MonotonicMs;
-  const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
   const { state: next, effects } = sendRead(rules, { ...state, phase: { name: 'releasing', until } }, at, at);
-  return { state: next, effects: [...cancel, ...effects] };
+  return { state: next, effects: [...cancelRequest(state), ...effects] };
 }
 
 /** Starts one attempt to acquire or renew. It reads the Lease first, unless the last one seen names this candidate and has not expired. */
@@ -124,7 +123,7 @@ function sendRead(
   triedAt: ClockReading,
 ): Step {
   const request = { kind: 'read', sent: at, triedAt, fast: false } as const;
-  const { next, id, timeoutMs } = send(rules, state, request);
+  const { next, id, timeoutMs } = withRequest(rules, state, request);
   return { state: next, effects: [{ type: 'read', id, timeoutMs }] };
 }
 
@@ -143,9 +142,9 @@ function replace(
 ): Step {
   const isOurs = stored.record.holder === rules.identity;
   const kept = keptFrom(rules, stored.record);
-  const record = { ...claim(rules, at), ...kept };
+  const record = { ...newRecord(rules, at), ...kept };
   const request = { kind: 'replace', sent: at, triedAt, fast } as const;
-  const { next, id, timeoutMs } = send(rules, { ...state, mayHold: true }, request);
+  const { next, id, timeoutMs } = withRequest(rules, { ...state, mayHold: true }, request);
   const slow: readonly StateMachineEffect[] = isOurs && !fast ? [{ type: 'slowpath' }] : [];
   return { state: next, effects: [...slow, { type: 'replace', id, timeoutMs, record, stored }] };
 }
@@ -162,9 +161,9 @@ function create(
 ): Step {
   const last = state.observed?.stored.record;
   const kept = last === undefined ? {} : keptFrom(rules, last);
-  const record = { ...claim(rules, at), ...kept };
+  const record = { ...newRecord(rules, at), ...kept };
   const request = { kind: 'create', sent: at, triedAt, fast: false } as const;
-  const { next, id, timeoutMs } = send(rules, { ...state, mayHold: true }, request);
+  const { next, id, timeoutMs } = withRequest(rules, { ...state, mayHold: true }, request);
   return { state: next, effects: [{ type: 'create', id, timeoutMs, record }] };
 }
 
@@ -176,13 +175,13 @@ function keptFrom(
   return holder === rules.identity ? { acquireTime, transitions } : { transitions: transitions + 1 };
 }
 
-function claim(rules: StateMachineConfig, { wallMs }: ClockReading): LeaseRecord {
+function newRecord(rules: StateMachineConfig, { wallMs }: ClockReading): LeaseRecord {
   const now = formatMicroTime(wallMs);
   const { identity: holder, leaseDurationSeconds: durationSeconds } = rules;
   return { holder, durationSeconds, acquireTime: now, renewTime: now, transitions: 0 };
 }
 
-function send(
+function withRequest(
   rules: StateMachineConfig,
   state: ElectionState,
   request: Omit<PendingRequest, 'id' | 'until'>,
@@ -201,21 +200,21 @@ function deadlineOf(rules: StateMachineConfig, phase: ElectionPhase): number {
   return phase.name === 'releasing' ? phase.until : Infinity;
 }
 
-type Answer = Extract<StateMachineEvent, { readonly id: number }>;
+type ResponseEvent = Extract<StateMachineEvent, { readonly id: number }>;
 
-function answer(
+function onResponse(
   rules: StateMachineConfig,
   before: ElectionState,
   request: PendingRequest,
-  event: Answer,
+  event: ResponseEvent,
 ): Step {
   const state = { ...before, request: null };
-  if (event.type === 'failed') return failed(rules, before, request, event);
-  if (event.type === 'written') return written(rules, state, request, event);
-  if (event.stored === null) return missing(rules, state, request, event.at);
+  if (event.type === 'failed') return onFailure(rules, before, request, event);
+  if (event.type === 'written') return onWritten(rules, state, request, event);
+  if (event.stored === null) return onMissing(rules, state, request, event.at);
   const seen = observe(state, event.stored, event.at.monotonicMs);
   if (state.phase.name === 'releasing') return sendRelease(rules, seen, event.stored, event.at);
-  return found(rules, seen, request, event, event.stored);
+  return onFound(rules, seen, request, event, event.stored);
 }
 
 function observe(state: ElectionState, stored: StoredLease, now: MonotonicMs): ElectionState {
@@ -223,7 +222,7 @@ function observe(state: ElectionState, stored: StoredLease, now: MonotonicMs): E
   const isUnchanged =
     observed !== null &&
     isSameLeaseRecord(observed.stored.record, stored.record) &&
-    !mayHaveReturned(observed, stored, now);
+    !mayHaveChangedBack(observed, stored, now);
   return { ...state, observed: { stored, sinceMs: isUnchanged ? observed.sinceMs : now, seenMs: now } };
 }
 
@@ -232,7 +231,7 @@ function observe(state: ElectionState, stored: StoredLease, now: MonotonicMs): E
  * then restart its wait, or it would consider a live holder dead. The reads must be a whole lease apart, so that metadata edits do not
  * restart the wait of a candidate that keeps reading.
  */
-function mayHaveReturned(
+function mayHaveChangedBack(
   observed: NonNullable<ElectionState['observed']>,
   stored: StoredLease,
   now: MonotonicMs,
@@ -245,7 +244,7 @@ function versionOf({ object }: StoredLease): string {
   return object.metadata?.resourceVersion ?? '';
 }
 
-function missing(
+function onMissing(
   rules: StateMachineConfig,
   state: ElectionState,
   request: PendingRequest,
@@ -254,7 +253,7 @@ function missing(
   return state.phase.name === 'releasing' ? finish(state) : create(rules, state, at, request.triedAt);
 }
 
-function found(
+function onFound(
   rules: StateMachineConfig,
   state: ElectionState,
   request: PendingRequest,
@@ -276,11 +275,11 @@ function found(
   return replace(rules, state, { stored, at: event.at, triedAt: request.triedAt, fast: false });
 }
 
-function written(
+function onWritten(
   rules: StateMachineConfig,
   state: ElectionState,
   request: PendingRequest,
-  event: Answer & { type: 'written' },
+  event: ResponseEvent & { type: 'written' },
 ): Step {
   const { stored } = event;
   const { sent } = request;
@@ -308,7 +307,7 @@ function written(
   };
 }
 
-function failed(
+function onFailure(
   rules: StateMachineConfig,
   before: ElectionState,
   request: PendingRequest,
@@ -339,9 +338,9 @@ function sendRelease(
 ): Step {
   if (stored.record.holder !== rules.identity) return finish(state);
   const { transitions } = stored.record;
-  const record = { ...claim(rules, at), holder: '', durationSeconds: 1, transitions };
+  const record = { ...newRecord(rules, at), holder: '', durationSeconds: 1, transitions };
   const request = { kind: 'replace', sent: at, triedAt: at, fast: false } as const;
-  const { next, id, timeoutMs } = send(rules, state, request);
+  const { next, id, timeoutMs } = withRequest(rules, state, request);
   return { state: next, effects: [{ type: 'replace', id, timeoutMs, record, stored }] };
 }
 
@@ -358,38 +357,41 @@ function scheduleRetry(
   };
 }
 
-function lose(state: ElectionState): Step {
+function loseLeadership(state: ElectionState): Step {
   const isClosing = state.phase.name === 'leading' && state.phase.closing;
-  const { state: next, effects } = end(state, 'lost');
+  const { state: next, effects } = endCandidacy(state, 'lost');
+  // A leader that is stopping has been told to end its work already.
   return { state: next, effects: isClosing ? effects.filter(({ type }) => type !== 'end') : effects };
 }
 
 function loseToAnother(before: ElectionState, replaced: TermState): Step {
-  const { state, effects } = lose(before);
+  const { state, effects } = loseLeadership(before);
   return { state: { ...state, phase: { name: 'ended', replaced } }, effects };
 }
 
-function end(state: ElectionState, why: 'stopped' | 'lost'): Step {
-  const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
+function endCandidacy(state: ElectionState, why: 'stopped' | 'lost'): Step {
   return {
     state: { ...state, phase: { name: 'ended' }, request: null },
-    effects: [...cancel, { type: 'end', why }],
+    effects: [...cancelRequest(state), { type: 'end', why }],
   };
 }
 
 function finish(state: ElectionState): Step {
-  const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
   return {
     state: { ...state, phase: { name: 'done' }, request: null },
-    effects: [...cancel, { type: 'finish' }],
+    effects: [...cancelRequest(state), { type: 'finish' }],
   };
+}
+
+function cancelRequest({ request }: ElectionState): readonly StateMachineEffect[] {
+  return request === null ? [] : [{ type: 'cancel' }];
 }
 
 /**
  * Reports a change of the holder. As in client-go, `onNewLeader` is called only between attempts, so a holder that is seen in the middle of
  * one is not reported.
  */
-function report(state: ElectionState): Step {
+function reportHolder(state: ElectionState): Step {
   const leader = state.observed?.stored.record.holder ?? '';
   if (state.request !== null || leader === state.reported) return { state, effects: [] };
   return { state: { ...state, reported: leader }, effects: [{ type: 'leader', identity: leader }] };

@@ -58,10 +58,7 @@ export interface StateMachineConfig {
   readonly releases: boolean;
 }
 
-interface CandidateSettings {
-  readonly identity: string;
-  readonly releases: boolean;
-}
+type CandidateSettings = Pick<StateMachineConfig, 'identity' | 'releases'>;
 
 /**
  * Derives the state machine's settings from the election's durations. `timing` must have passed `checkTiming` and

@@ -30,9 +30,7 @@ interface RoutedOptions extends https.RequestOptions {
   readonly dial: { readonly signal: AbortSignal; readonly socks: unknown };
 }
 
-/**
- * Returns client-node's request options, changed so that the request uses an agent of `createAgent`. `signal` ends its attempt to connect.
- */
+/** Changes a copy of client-node's request options to use an agent of `createAgent`. `signal` ends the attempt to connect. */
 export function throughAgent(
   options: https.RequestOptions,
   agent: http.Agent,
@@ -52,7 +50,8 @@ export function createAgent(route: Route, settings?: http.AgentOptions, onOpen?:
   agent.createConnection = (options: RoutedOptions, done: (error: Error | null, socket?: Duplex) => void) => {
     onOpen?.();
     const trusting = isPlain ? options : trustOptions(options, host);
-    if (isIP(host) !== 0 && (route.proxyUrl ?? route.address) === undefined) return create(trusting);
+    const isDirect = route.proxyUrl === undefined && route.address === undefined;
+    if (isDirect && isIP(host) !== 0) return create(trusting);
     const attempt = new AbortController();
     const abort = (): void => attempt.abort(options.dial.signal.reason);
     options.dial.signal.addEventListener('abort', abort);
@@ -94,11 +93,12 @@ function secure(socket: Socket, wrap: (plain: object) => Duplex | null | undefin
   }
 }
 
+/** Opens a connection to the server, through the proxy or to the address that the route names. It starts no TLS with the server. */
 async function dial(route: Route, options: RoutedOptions, signal: AbortSignal): Promise<Socket> {
   const { server, proxyUrl, address } = route;
-  const first = new URL(proxyUrl ?? (address === undefined ? server : `https://${address}`));
-  const { host, port } = hostAndPortOf(first);
-  if (first.protocol.startsWith('socks')) {
+  const firstHop = new URL(proxyUrl ?? (address === undefined ? server : `https://${address}`));
+  const { host, port } = hostAndPortOf(firstHop);
+  if (firstHop.protocol.startsWith('socks')) {
     const socks = options.dial.socks as SocksAgent;
     const target = hostAndPortOf(server);
     // Like kubectl, let the proxy resolve the server's name, which often only the cluster's network knows.
@@ -109,10 +109,10 @@ async function dial(route: Route, options: RoutedOptions, signal: AbortSignal): 
   const socket = await connectTcp(host, Number(port), signal);
   if (proxyUrl === undefined) return socket;
   try {
-    if (first.protocol === 'http:') return await tunnel(socket, first, server, signal);
+    if (firstHop.protocol === 'http:') return await tunnel(socket, firstHop, server, signal);
     const trusting = trustOptions(proxyTlsSettings(server, options), host);
     const secured = secure(socket, (plain) => connectTls({ ...trusting, ...plain }));
-    return await tunnel(secured as Socket, first, server, signal);
+    return await tunnel(secured as Socket, firstHop, server, signal);
   } catch (error) {
     socket.destroy();
     if (error instanceof Error) proxyErrors.add(error);

@@ -36,7 +36,7 @@ export interface KubeRequest {
   /** The size of the largest response that is accepted. Default: `responseBytesMax`. */
   readonly bytesMax?: number;
   /** Whether the request is retried after a 429. Default: true. */
-  readonly isRepeated?: boolean;
+  readonly retriesThrottled?: boolean;
 }
 
 /** A 2xx response. */
@@ -63,7 +63,7 @@ export interface KubeClient {
   readonly server: string;
   request(request: KubeRequest): Promise<KubeResponse>;
   stream(request: KubeRequest): Promise<KubeStream>;
-  /** Closes all connections. To cancel a single request, use its signal. */
+  /** Closes all connections, and open streams fail with `aborted`. To cancel a single request, use its signal. */
   close(): void;
   /**
    * Creates a client with the same credentials but its own connections, so that a load balancer may choose another API server. Its
@@ -114,6 +114,8 @@ export interface KubeConnectionConfig {
 interface KubeClientOptions {
   readonly userAgent?: string;
   readonly impersonate?: Impersonation;
+  /** Whether the account is a replica's own. Only then do errors advise granting every permission that it lacks. */
+  readonly isReplica?: boolean;
 }
 
 /** Creates a client for the current cluster and user of `config`. It keeps its connections alive, and retries after a 429. */
@@ -130,19 +132,26 @@ export function withThrottleRetry(
   client: KubeClient,
   time: { readonly clock: MonotonicClock; readonly sleep: Sleep },
 ): KubeClient {
-  const retried = <T>(request: KubeRequest, send: (attempt: KubeRequest) => Promise<T>): Promise<T> => {
-    if (request.isRepeated === false) return send(request);
+  return interceptRequests(client, (request, send) => {
+    if (request.retriesThrottled === false) return send(request);
     const limits = { timeoutMs: request.timeoutMs ?? defaultRequestTimeoutMs, signal: request.signal };
     return retryThrottled((timeoutMs) => send({ ...request, timeoutMs }), limits, time);
-  };
+  });
+}
+
+/** Wraps a client so that each request and stream goes through `intercept`, also those of the clients that `another` makes. */
+export function interceptRequests(
+  client: KubeClient,
+  intercept: <T>(request: KubeRequest, send: (request: KubeRequest) => Promise<T>) => Promise<T>,
+): KubeClient {
   const another = client.another?.bind(client);
   const reconnect = client.reconnect?.bind(client);
   return {
     server: client.server,
-    request: (request) => retried(request, (attempt) => client.request(attempt)),
-    stream: (request) => retried(request, (attempt) => client.stream(attempt)),
+    request: (request) => intercept(request, (sent) => client.request(sent)),
+    stream: (request) => intercept(request, (sent) => client.stream(sent)),
     close: () => client.close(),
-    ...(another && { another: (address) => withThrottleRetry(another(address), time) }),
+    ...(another && { another: (address) => interceptRequests(another(address), intercept) }),
     opened: () => client.opened?.() ?? 0,
     ...(reconnect && { reconnect }),
   };
@@ -183,7 +192,7 @@ function createTransport(
       response.destroy();
       return open(request, deadline, { isRetry: true });
     }
-    throw await errorOfResponse(response, request, options.impersonate?.user);
+    throw await errorOfResponse(response, request, options);
   }
 
   return {
@@ -223,11 +232,12 @@ function createTransport(
 async function errorOfResponse(
   response: http.IncomingMessage,
   request: KubeRequest,
-  impersonated: string | undefined,
+  { isReplica, impersonate }: KubeClientOptions,
 ): Promise<KubeError> {
   const { statusCode: status = 0 } = response;
   const body = await readJson(response, request);
-  return kubeErrorFromStatus(status, body, retryAfterMsOf(response), warningsOf(response), impersonated);
+  const requester = { isReplica, impersonated: impersonate?.user };
+  return kubeErrorFromStatus(status, body, retryAfterMsOf(response), warningsOf(response), requester);
 }
 
 /**
@@ -293,10 +303,6 @@ export function trimHeaderValues(headers: http.RequestOptions['headers']): http.
   );
 }
 
-function transportOf(server: URL): typeof http | typeof https {
-  return server.protocol === 'http:' ? http : https;
-}
-
 /**
  * Sends one HTTP request, and repeats it after a reset connection if that is safe. If `signal` aborts, the request or the body of its
  * response fails with the signal's reason.
@@ -310,7 +316,8 @@ function send(
 ): Promise<http.IncomingMessage> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const request = transportOf(server).request(server.origin, options);
+    const transport = server.protocol === 'http:' ? http : https;
+    const request = transport.request(server.origin, options);
     let response: http.IncomingMessage | null = null;
     // Once the response has begun, destroying the request would end the body without an error.
     signal.addEventListener('abort', () => (response ?? request).destroy(signal.reason as KubeError));

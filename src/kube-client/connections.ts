@@ -5,7 +5,7 @@
 import type { Agent } from 'node:http';
 import { createAgent, type Route } from './agent.ts';
 import type { RequestDeadline } from './deadline.ts';
-import type { KubeError } from './errors.ts';
+import { KubeError } from './errors.ts';
 
 /** LIMIT: below the API server's idle timeout of 90 s, which could cut off a new request. */
 const idleConnectionMs = 60_000;
@@ -31,7 +31,7 @@ export class ConnectionPool {
     return this.#agent;
   }
 
-  /** Registers a stream, so that `replace` can abort it until `deadline` is disposed of. */
+  /** Registers a stream, so that `replace` and `close` can abort it until `deadline` is disposed of. */
   trackStream(deadline: RequestDeadline): RequestDeadline {
     this.#streams.add(deadline);
     deadline.onDispose = () => this.#streams.delete(deadline);
@@ -50,7 +50,9 @@ export class ConnectionPool {
     for (const stream of this.#streams) stream.abort(why);
   }
 
+  /** Aborts the streams first. They would otherwise take the end of their connection for a reset, and blame the API server or try again. */
   close(): void {
+    for (const stream of this.#streams) stream.abort(new KubeError('aborted', 'the client was closed'));
     this.#agent.destroy();
   }
 

@@ -31,6 +31,7 @@ export class RequestDeadline extends AbortController {
     const elapsedMs = startStopwatch();
     const readingMs = caReadingMs();
     const expire = (): void => {
+      // The time in which reading the machine's CAs blocked this process does not count.
       const wasBlocked = caReadingMs() > readingMs;
       if (wasBlocked) this.setTimeout(failure, timeoutMs, spentMs + elapsedMs());
       else this.abort(new KubeError('timeout', `${failure} within ${Math.round(timeoutMs)} ms`));

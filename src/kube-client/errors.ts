@@ -64,8 +64,8 @@ export class KubeError extends Error {
   }
 }
 
-export function isKubeError(error: unknown, kind: KubeErrorKind): error is KubeError {
-  return error instanceof KubeError && error.kind === kind;
+export function isKubeError(error: unknown, ...kinds: readonly KubeErrorKind[]): error is KubeError {
+  return error instanceof KubeError && kinds.includes(error.kind);
 }
 
 /** How to log the end of a watch. A healthy API server ends one with 410 if its cache has moved on, and a new list repairs that. */
@@ -73,10 +73,15 @@ export function levelOfInterruption({ status }: KubeError): 'info' | 'warn' {
   return status === 410 ? 'info' : 'warn';
 }
 
-/** Returns a `catch` handler that turns a KubeError of this kind into null, and rethrows any other error. */
-export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
+/** Whether a write has failed because another writer has changed or created the object first. */
+export function isWriteRace(error: unknown): boolean {
+  return isKubeError(error, 'conflict', 'already-exists');
+}
+
+/** Returns a `catch` handler that turns a KubeError of these kinds into null, and rethrows any other error. */
+export function nullOnErrorKind(...kinds: readonly KubeErrorKind[]): (error: unknown) => null {
   return (error) => {
-    if (isKubeError(error, kind)) return null;
+    if (isKubeError(error, ...kinds)) return null;
     throw error;
   };
 }
@@ -104,20 +109,33 @@ export function isObjectNotFound(error: unknown): boolean {
   return isKubeError(error, 'not-found') && error.reason === 'NotFound' && !isNotServed(error);
 }
 
+/** A `catch` handler that turns the 404 for a missing object into null, and rethrows any other error. */
+export function nullIfObjectNotFound(error: unknown): null {
+  if (isObjectNotFound(error)) return null;
+  throw error;
+}
+
+/** Who sent a request, as far as the advice on a missing permission depends on it. */
+export interface Requester {
+  /** Whether it is a replica, with its own account. Any other account may be a person's, also a ServiceAccount. */
+  readonly isReplica?: boolean | undefined;
+  readonly impersonated?: string | undefined;
+}
+
 /** Builds the KubeError for an error response. `body` is usually a Status, but may be anything. */
 export function kubeErrorFromStatus(
   status: number,
   body: unknown,
   retryAfterMs = 0,
   warnings: readonly string[] = [],
-  impersonated?: string,
+  { isReplica = false, impersonated }: Requester = {},
 ): KubeError {
   const { reason, message: serverMessage } = stringFieldsOf(body, ['reason', 'message']);
   const missing = status === 403 ? parseForbidden(serverMessage, impersonated) : null;
   const kind = kindOf(status, reason);
   const name = /^\w+ "([-a-z\d.]{1,253})" is forbidden/.exec(serverMessage)?.[1];
-  const message =
-    missing === null ? sentenceOf(kind, status, serverMessage) : describeMissingPermission(missing, name);
+  const describe = isReplica ? describeMissingPermission : describeForPerson;
+  const message = missing === null ? sentenceOf(kind, status, serverMessage) : describe(missing, name);
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
@@ -163,7 +181,6 @@ export function redactUrlCredentials(url: string): string {
   return url.replace(/^(\w+:\/\/)?.*@/s, '$1…@');
 }
 
-/** Builds the KubeError for the Status in a watch's ERROR event. */
 export function kubeErrorFromWatch(status: unknown): KubeError {
   const { code, details } = asUnchecked<{ code: number; details: { retryAfterSeconds: number } }>(status);
   const retryAfterSeconds = details?.retryAfterSeconds;
@@ -200,7 +217,6 @@ function kindOf(status: number, reason: string): KubeErrorKind {
   return kindsByStatus[status] ?? (status >= 500 ? 'server-error' : 'malformed');
 }
 
-/** INVARIANT: these words stay, because commands look for them in the failures that replicas of any release report. */
 export const credentialsRejected = 'the API server does not accept the credentials';
 
 const sentences: Readonly<Partial<Record<KubeErrorKind, string>>> = {
@@ -220,25 +236,37 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
   return detail === '' ? `${sentence} (status ${status})` : `${sentence}: ${detail}`;
 }
 
-/** The words by which a missing permission is recognised in the log, which has only the text of an error. */
-export const grantAdvice = 'grant it the verb';
-
 /**
  * Says which permission is missing, and what to grant. `name` is that of the requested object, if any.
  */
 export function describeMissingPermission(missing: MissingPermission, name?: string): string {
-  const { user, verb, resource, namespace } = missing;
+  return `${describeDenial(missing)}; ${adviceFor(missing, name)}`;
+}
+
+/**
+ * INVARIANT: a person is only advised to get a permission that reads, and opens no key. Impersonation, a Secret, or a write in the right
+ * place gives control of lockwarden, so an administrator must weigh those.
+ */
+function describeForPerson(missing: MissingPermission, name?: string): string {
+  const isHarmless = readVerbs.includes(missing.verb) && missing.resource !== 'secrets';
+  if (isHarmless) return describeMissingPermission(missing, name);
+  return `${describeDenial(missing)}; ask an administrator`;
+}
+
+const readVerbs = ['get', 'list', 'watch'];
+
+export function describeDenial({ user, verb, resource, namespace }: MissingPermission): string {
   const where = namespace === null ? 'in the whole cluster' : `in the namespace \`${namespace}\``;
-  return `\`${user}\` may not ${verb} ${resource} ${where}; ${adviceFor(missing, name)}`;
+  return `\`${user}\` may not ${verb} ${resource} ${where}`;
 }
 
 /** INVARIANT: the advice never opens the key in the webhook configuration, nor other Secrets or ConfigMaps than the one that is read. */
 function adviceFor({ verb, resource, apiGroup }: MissingPermission, name?: string): string {
-  if (resource === 'validatingwebhookconfigurations' && ['get', 'list', 'watch'].includes(verb))
+  if (resource === 'validatingwebhookconfigurations' && readVerbs.includes(verb))
     return 'ask an administrator, because lockwarden’s has a secret key';
   const isPrivate = resource === 'secrets' || (resource === 'configmaps' && verb === 'get');
   const group = apiGroup === '' ? 'the core API group' : `the API group \`${apiGroup}\``;
-  if (name === undefined || !isPrivate) return `${grantAdvice} \`${verb}\` on \`${resource}\` of ${group}`;
+  if (name === undefined || !isPrivate) return `grant it the verb \`${verb}\` on \`${resource}\` of ${group}`;
   // lockwarden lists a single Secret only to start a watch.
   const verbs = verb === 'list' ? '`list` and `watch`' : `\`${verb}\``;
   return `grant it ${verbs} on \`${resource}\` with \`resourceNames: [${name}]\``;
@@ -253,7 +281,7 @@ function parseForbidden(message: string, impersonated?: string): MissingPermissi
   if (groups === undefined) return null;
   const { user = '', verb = '', resource = '', group = '', namespace } = groups;
   // Newer API servers name a verb of constrained impersonation, such as `impersonate-on:serviceaccount:patch`. Granting only that is not
-  // enough, so the advice names `impersonate`.
+  // enough, so the error names `impersonate`.
   if (impersonated === undefined || !/^impersonate[-:]/u.test(verb))
     return { user, verb, resource, apiGroup: group, namespace: namespace ?? null };
   const [, home = null] = /^system:serviceaccount:([^:]+):/u.exec(impersonated) ?? [];
@@ -285,17 +313,29 @@ function certificateSentence(code: string, peer: 'proxy' | 'server'): string | u
 
 /** Whether a write that failed with this error may still have been stored. */
 export function isOutcomeUnknown(error: unknown): error is KubeError {
-  return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
+  return isKubeError(error, 'unreachable', 'timeout', 'server-error');
 }
 
 /** Whether the request will keep failing until somebody changes a role, quota, admission rule or namespace. */
 export function isPermanentRejection(error: unknown): boolean {
-  return (
-    error instanceof KubeError && ['forbidden', 'unauthorized', 'invalid', 'not-found'].includes(error.kind)
-  );
+  return isKubeError(error, 'forbidden', 'unauthorized', 'invalid', 'not-found');
 }
 
 /** Whether a retry may succeed: the API server was unreachable, too slow or overloaded, or it failed. */
 export function isTransientError(error: unknown): error is KubeError {
   return isOutcomeUnknown(error) || isKubeError(error, 'throttled');
+}
+
+/** Returns the error of a failed request, instead of throwing it. */
+export function resultOrKubeError<T>(read: Promise<T>): Promise<T | KubeError> {
+  return read.catch((error: unknown) => {
+    if (error instanceof KubeError) return error;
+    throw error;
+  });
+}
+
+/** Turns a failed request into null, for data that the caller can do without. */
+export async function nullOnKubeError<T>(read: Promise<T>): Promise<T | null> {
+  const result = await resultOrKubeError(read);
+  return result instanceof KubeError ? null : result;
 }

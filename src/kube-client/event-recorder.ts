@@ -2,7 +2,6 @@
  * Writes Events in the background, one request at a time. Those that do not fit into the queue or cannot be written are dropped and
  * counted. An Event that repeats soon increases the count of the existing one.
  */
-import { randomBytes } from 'node:crypto';
 import { Backoff } from '../runtime/backoff.ts';
 import type { KubeClient } from './client.ts';
 import { isTransientError, KubeError, nullOnErrorKind } from './errors.ts';
@@ -60,7 +59,6 @@ interface QueuedSeries extends EventSeries {
 export class EventRecorder {
   readonly #client: KubeClient;
   readonly #options: EventRecorderOptions;
-  readonly #sleep: Sleep;
   /** Queued and recently written series, from the least to the most recently seen. */
   readonly #queue = new Map<string, QueuedSeries>();
   readonly #loop: Loop;
@@ -73,11 +71,10 @@ export class EventRecorder {
   constructor(client: KubeClient, options: EventRecorderOptions) {
     this.#client = client;
     this.#options = options;
-    this.#sleep = options.sleep;
     this.#loop = new Loop({
       check: (signal) => this.#writeNext(signal),
       onError: (error) => options.logger.error({ err: error }, 'events not written'),
-      sleep: this.#sleep,
+      sleep: options.sleep,
     });
   }
 
@@ -87,12 +84,13 @@ export class EventRecorder {
     const nowMs = this.#options.nowMs();
     const key = eventSeriesKey(content);
     let series = this.#queue.get(key);
-    if (this.#closed || (series === undefined && !this.#makeRoom(now))) {
+    const hasRoom = !this.#closed && (series !== undefined || this.#makeRoom(now));
+    if (!hasRoom) {
       this.#drop('noRoom', times);
       return;
     }
     if (series === undefined || series.count === 0 || now - series.seenAt >= seriesWindowMs) {
-      const name = eventName(content, content.id ?? randomBytes(8).toString('hex'));
+      const name = eventName(content);
       series = {
         content,
         name,
@@ -119,7 +117,7 @@ export class EventRecorder {
     this.#loop.start();
     this.#loop.wake();
     const timer = new AbortController();
-    await Promise.race([this.#flushed.promise, this.#sleep(flushMs, timer.signal)]);
+    await Promise.race([this.#flushed.promise, this.#options.sleep(flushMs, timer.signal)]);
     timer.abort();
     await this.#loop.stop();
   }
@@ -156,7 +154,10 @@ export class EventRecorder {
     if (isWritten || sent.handled > 0) {
       series.handled = sent.count;
       series.dueAt = clock.monotonicMs() + recountMs;
-    } else series.count -= sent.count;
+    } else {
+      // The Event object does not exist, so the dropped occurrences must not count as handled. The next one creates it.
+      series.count -= sent.count;
+    }
     return 0;
   }
 
@@ -175,7 +176,7 @@ export class EventRecorder {
           this.#isFailing = true;
           return false;
         }
-        await this.#sleep(backoff.nextMs(error.retryAfterMs), signal);
+        await this.#options.sleep(backoff.nextMs(error.retryAfterMs), signal);
       }
     }
   }
@@ -202,4 +203,15 @@ export class EventRecorder {
   #drop(why: 'noRoom' | 'notWritten', count: number): void {
     for (let dropped = 0; dropped < count; dropped += 1) this.#options.onDrop?.(why);
   }
+}
+
+/** Creates one Event at once, for a command, which has no repeats to merge. `atMs` is the API server's time. @throws KubeError */
+export function createEvent(
+  client: KubeClient,
+  content: EventContent,
+  atMs: number,
+  instance: string,
+): Promise<unknown> {
+  const series = { content, name: eventName(content), count: 1, firstMs: atMs, lastMs: atMs };
+  return create(client, eventCollectionFor(content), buildEventObject(series, instance));
 }

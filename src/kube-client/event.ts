@@ -2,6 +2,7 @@
  * Builds Kubernetes Event objects, without sending requests.
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/events/v1/types.go (Event)
  */
+import { randomBytes } from 'node:crypto';
 import type { EventsApiEvent } from './objects.ts';
 import type { ResourceCollection } from './paths.ts';
 import { events } from './resources.ts';
@@ -60,17 +61,17 @@ export function eventCollectionFor({ regarding }: EventContent): ResourceCollect
   return { ...events, namespace: namespaceOf(regarding.namespace) };
 }
 
-/** Builds a valid name for an Event from that of its object. `suffix` must be unique, and have sixteen characters. */
-export function eventName({ regarding: { name } }: EventContent, suffix: string): string {
+/** Builds a valid name for an Event from that of its object, and its `id` or a random one. */
+export function eventName({ regarding, id = randomBytes(8).toString('hex') }: EventContent): string {
   // The names of RBAC objects may contain characters that Event names may not.
-  const allowed = name
+  const allowed = regarding.name
     .toLowerCase()
     .replaceAll(/[^a-z0-9.-]/gu, '-')
     .slice(0, nameLengthMax);
   const about = allowed
     .replaceAll(/^[.-]+|(?<![.-])[.-]+$/gu, '')
     .replaceAll(/[.-]+/gu, (run) => (run.includes('.') ? '.' : run));
-  return `${about === '' ? 'lockwarden' : about}.${suffix}`;
+  return `${about === '' ? 'lockwarden' : about}.${id}`;
 }
 
 /** Builds the Event object for a series. `instance` names the reporting replica. */

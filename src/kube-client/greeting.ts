@@ -28,7 +28,7 @@ export async function readGreeting(
   signal?: AbortSignal,
 ): Promise<Greeting> {
   const sentAt = clock.monotonicMs();
-  const request = { method: 'GET', path: '/api', timeoutMs, isRepeated: false, signal } as const;
+  const request = { method: 'GET', path: '/api', timeoutMs, retriesThrottled: false, signal } as const;
   const { body, dateMs } = await client.request(request);
   if (dateMs === null) throw new KubeError('malformed', 'the answer carries no date');
   const versions: ApiVersions = fieldsOf(body);

@@ -23,7 +23,7 @@ import { abortAfter, timerSleep, type Sleep } from '../runtime/ports.ts';
  */
 export const lookupDeadlineMs = 800;
 /** LIMIT: a read outlasts its admission request, so that the client's next attempt can share its answer. */
-const lateMs = 5_000;
+const readTimeoutMs = 5_000;
 /** LIMIT: the API server replays a pod's past deletion at once, so watching longer gains nothing. */
 const replayMs = 1_000;
 /** LIMIT: ordinary renewals cause no reads, so it takes many restarting controllers and a slow API server to reach this. */
@@ -50,7 +50,7 @@ export class HolderProcessChecker {
   /** Finds out within `deadlineMs` whether the holder's process still runs. Never rejects. */
   lookUp(question: ProcessLookup, deadlineMs = this.#deadlineMs): Promise<LookupResult> {
     const read = this.#read(question).then((found) =>
-      found === 'unread' ? found : answerTo(question, found),
+      found === 'unread' ? found : processStateFrom(question, found),
     );
     const answered = new AbortController();
     const overdue = this.#sleep(deadlineMs, answered.signal).then(() => this.#stateWhenOverdue(question));
@@ -91,7 +91,7 @@ export class HolderProcessChecker {
   async #find(question: ProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name } = question.pod;
     try {
-      const pod = await getOrThrow(this.#client, { ...pods, namespace, name }, { timeoutMs: lateMs });
+      const pod = await getOrThrow(this.#client, { ...pods, namespace, name }, { timeoutMs: readTimeoutMs });
       const found = podProcessesOf(pod);
       if (found === null || isHolderPod(found, question.pod, question.holderTerm)) return found;
     } catch (error) {
@@ -117,7 +117,7 @@ export class HolderProcessChecker {
   }
 }
 
-function answerTo(
+function processStateFrom(
   { holderTerm, ignoresCompletedPod }: ProcessLookup,
   report: PodProcessStatus | null,
 ): HolderProcessState {

@@ -14,9 +14,7 @@ import {
 
 /** LIMIT: as in client-go. A Lease is 1 to 2 KiB, so a page is about 1 MiB. */
 const pageObjects = 500;
-/**
- * LIMIT: a larger page is requested again with fewer objects, down to one. Parsing takes about five times a page's size.
- */
+/** LIMIT: a larger page is requested again with fewer objects, down to one. Parsing takes about five times a page's size. */
 const pageBytesMax = 8 * 1024 * 1024;
 /** LIMIT: for a page of one object. Writers can inflate each Lease to 10 MiB with forged managedFields. */
 const objectBytesMax = 64 * 1024 * 1024;
@@ -44,7 +42,7 @@ export async function listPages<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
   onPage: (objects: readonly WatchedObject<T>[], version: string) => void,
-  signal: AbortSignal,
+  signal?: AbortSignal,
   isSmall = resource.fieldSelector?.startsWith('metadata.name=') === true,
 ): Promise<void> {
   let next = '';
@@ -69,7 +67,7 @@ export async function listPages<T>(
 export async function list<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
-  signal = new AbortController().signal,
+  signal?: AbortSignal,
 ): Promise<readonly T[]> {
   const objects: T[] = [];
   await listPages(client, resource, (page) => objects.push(...page.map(({ object }) => object)), signal);
@@ -99,7 +97,7 @@ async function getPage<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
   { limit, next, isSmall }: { readonly limit: number; readonly next: string; readonly isSmall: boolean },
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<{ items: WatchedObject<T>[]; version: string; next: string }> {
   const { body } = await client.request({
     method: 'GET',

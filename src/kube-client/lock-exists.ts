@@ -8,7 +8,7 @@ import { getOrThrow } from './requests.ts';
 
 /** Whether the lock's object exists. Also false if the request fails or times out. */
 export async function lockExists(client: KubeClient, lock: LockRef): Promise<boolean> {
-  const read = { timeoutMs: lookupDeadlineMs, isRepeated: false };
+  const read = { timeoutMs: lookupDeadlineMs, retriesThrottled: false };
   try {
     if (lock.kind === 'Lease') {
       await getOrThrow(client, lockLocation(lock), read);

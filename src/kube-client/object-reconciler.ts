@@ -7,10 +7,10 @@
 import type { ObjectLocation } from './paths.ts';
 import { create, getOrThrow, remove, update, type RequestOptions } from './requests.ts';
 import type { KubeObject } from './objects.ts';
-import { writersOf } from './owner.ts';
+import { managedBy, writersOf } from './owner.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
-import { isKubeError, isObjectNotFound, KubeError } from './errors.ts';
+import { isObjectNotFound, KubeError, isWriteRace, nullIfObjectNotFound } from './errors.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 
@@ -119,9 +119,9 @@ export class ObjectReconciler<T extends KubeObject> {
     // INVARIANT: cleared before the read, so that a change during the read causes another.
     this.#mayHaveChanged = false;
     const stored = await this.read(conditions.signal);
-    const wanted = stored === null ? desired : yieldingLabels(stored, desired);
+    const wanted = stored === null ? desired : withoutForeignLabels(stored, desired);
     const changed = stored === null ? ['the whole object'] : drift(stored, wanted);
-    // Somebody else has deleted the object, even if what is desired has changed with that.
+    // A repair undoes somebody else's change: the desired state is the same as before, or an object that was stored is gone.
     const isRepair = isApplied || (stored === null && this.#applied !== null);
     if (changed.length > 0) {
       const waitMs = isRepair ? this.#nextRepairAt - this.#options.clock.monotonicMs() : 0;
@@ -142,13 +142,8 @@ export class ObjectReconciler<T extends KubeObject> {
   }
 
   /** Reads the object from the API server. Null if the object does not exist. @throws KubeError */
-  async read(signal: AbortSignal): Promise<T | null> {
-    try {
-      return await getOrThrow(this.#options.client, this.#options.place, { signal });
-    } catch (error) {
-      if (isObjectNotFound(error)) return null;
-      throw error;
-    }
+  read(signal: AbortSignal): Promise<T | null> {
+    return getOrThrow(this.#options.client, this.#options.place, { signal }).catch(nullIfObjectNotFound);
   }
 
   /** Updates the object to `desired`. Of the metadata, only labels and dropped annotations change, so the resourceVersion stays. */
@@ -207,13 +202,17 @@ function withoutAnnotations({ metadata }: KubeObject, keys: readonly string[]): 
   return { ...metadata, annotations: Object.fromEntries(kept) };
 }
 
-const managerLabel = 'app.kubernetes.io/managed-by';
+/** Whether this field of the object was written by an `ObjectReconciler`, of any process, and by nobody else. */
+export function isReconciled(stored: KubeObject, field: readonly string[]): boolean {
+  const writers = writersOf(stored, field);
+  return writers.length > 0 && writers.every((each) => each === fieldManager);
+}
 
 /**
  * Returns `desired` without the labels that somebody else has set on the stored object. A GitOps tool would set them again without end, and
  * Helm 4 would fail with a conflict. Labels under `lockwarden.dev/` are state, which only lockwarden knows.
  */
-export function yieldingLabels<T extends KubeObject>(stored: T, desired: T): T {
+export function withoutForeignLabels<T extends KubeObject>(stored: T, desired: T): T {
   const isOurs = ([key]: readonly [string, unknown]): boolean =>
     key.startsWith('lockwarden.dev/') ||
     writersOf(stored, ['metadata', 'labels', key]).every((writer) => writer === fieldManager);
@@ -222,13 +221,12 @@ export function yieldingLabels<T extends KubeObject>(stored: T, desired: T): T {
   return { ...desired, metadata: { ...desired.metadata, labels } };
 }
 
-/** The label that names the tool which installed an object. Earlier versions overwrote Helm's. */
+/** The label that names the tool which installed an object. */
 function installerLabel({ metadata }: KubeObject): Readonly<Record<string, string>> {
-  const isHelms = (metadata?.annotations?.['meta.helm.sh/release-name'] ?? '') !== '';
-  const manager = isHelms ? 'Helm' : (metadata?.labels?.[managerLabel] ?? '');
-  return manager === '' ? {} : { [managerLabel]: manager };
+  const manager = metadata?.labels?.[managedBy] ?? '';
+  return manager === '' ? {} : { [managedBy]: manager };
 }
 
 function isConflict(error: unknown): boolean {
-  return isKubeError(error, 'conflict') || isKubeError(error, 'already-exists') || isObjectNotFound(error);
+  return isWriteRace(error) || isObjectNotFound(error);
 }

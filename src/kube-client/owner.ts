@@ -11,19 +11,22 @@ export interface Owner {
   readonly name: string;
   /** Where the tool takes the object's settings from, as a phrase such as "the values of its release NAME". */
   readonly place: string;
+  /** Like `place`, but with the tool's name in place of "its", for a sentence that has not named the tool. */
+  readonly source: string;
   /** Whether the tool installs the object from a Helm chart. */
   readonly hasChart: boolean;
 }
 
 interface Marks {
-  /** Labels and annotations. */
   readonly tags: NonNullable<ObjectMeta['labels']>;
   /** The field managers that own the field in question. */
   readonly writers: readonly string[];
   readonly parent: NonNullable<ObjectMeta['ownerReferences']>[number] | undefined;
 }
 
-const managedBy = 'app.kubernetes.io/managed-by';
+export const managedBy = 'app.kubernetes.io/managed-by';
+const fluxName = 'Flux';
+const argoName = 'Argo CD';
 
 /** The field managers that own a field, such as `['metadata', 'labels', 'team']`. An item of a list is given as `k:{"name":"a"}`. */
 export function writersOf({ metadata }: KubeObject, field: readonly string[]): readonly string[] {
@@ -51,11 +54,11 @@ export function installerOf(object: KubeObject | null, field: readonly string[])
   // Policies also use this label to name a team.
   const { [managedBy]: label, ...others } = object.metadata?.labels ?? {};
   const labellers = writersOf(object, ['metadata', 'labels', managedBy]);
-  const isForeign =
+  const isLabelFromOthers =
     writers.length > 0 &&
     !/^(?:Helm|EKS)$/.test(label ?? '') &&
     !labellers.some((each) => writers.includes(each));
-  return ownerAmong({ ...object.metadata, ...(isForeign && { labels: others }) }, writers);
+  return ownerAmong({ ...object.metadata, ...(isLabelFromOthers && { labels: others }) }, writers);
 }
 
 function ownerAmong(metadata: ObjectMeta, writers: readonly string[]): Owner | null {
@@ -77,15 +80,15 @@ export function ownerOfLabel(object: KubeObject, label: string): Owner | null {
   return isByHand ? null : ownerOf(object, field);
 }
 
-/** Where the owner takes its settings from, with the owner's name in place of "its", for a sentence that has not named the owner. */
-export function sourceOf({ name, place }: Owner): string {
-  return place.replace(/\bits\b/, () => `${name}’s`);
-}
-
 /** The sentence to put before advice to delete an object, with its final space. Empty unless a sync would bring the object back. */
 export function beforeDeleting(owner: Owner | null): string {
-  const isSynced = owner?.name === 'Argo CD' || owner?.name === 'Flux';
+  const isSynced = owner?.name === argoName || owner?.name === fluxName;
   return isSynced ? `First pause the sync of ${owner.name}, which would undo the deletion. ` : '';
+}
+
+/** @param placeOf words the place, given "its" or the tool's name as a possessive */
+function newOwner(name: string, placeOf: (its: string) => string, { hasChart = false } = {}): Owner {
+  return { name, place: placeOf('its').trim(), source: placeOf(`${name}’s`).trim(), hasChart };
 }
 
 function provider({ tags, writers }: Marks): Owner | null {
@@ -95,40 +98,40 @@ function provider({ tags, writers }: Marks): Owner | null {
     tags['addonmanager.kubernetes.io/mode'] === 'Reconcile' ||
     Object.keys(tags).some((key) => /^(?:components\.gke\.io\/|kubernetes\.azure\.com\/managedby)/.test(key));
   const place = 'the configuration of the add-on, if the provider offers that';
-  return isAddOn ? { name: 'Your provider', place, hasChart: false } : null;
+  return isAddOn ? newOwner('Your provider', () => place) : null;
 }
 
 function operator({ parent }: Marks): Owner | null {
   if (parent === undefined) return null;
   const { kind = '', name = '' } = parent;
-  const place =
+  return newOwner('An operator', (its) =>
     kind === 'ClusterServiceVersion'
-      ? `the \`config\` of its Subscription if it is a variable, or else in the ${kind} ${name}, again after each upgrade`
-      : `the ${kind} ${name}, if that has such a setting`;
-  return { name: 'An operator', place, hasChart: false };
+      ? `the \`config\` of ${its} Subscription if it is a variable, or else in the ${kind} ${name}, again after each upgrade`
+      : `the ${kind} ${name}, if that has such a setting`,
+  );
 }
 
 function flux({ tags, writers }: Marks): Owner | null {
   const release = tags['helm.toolkit.fluxcd.io/name'] ?? '';
   if (release !== '' || writers.includes('helm-controller'))
-    return { name: 'Flux', place: `the values of its HelmRelease ${release}`.trim(), hasChart: true };
+    return newOwner(fluxName, (its) => `the values of ${its} HelmRelease ${release}`, { hasChart: true });
   const source = tags['kustomize.toolkit.fluxcd.io/name'] ?? '';
   return source !== '' || writers.includes('kustomize-controller')
-    ? { name: 'Flux', place: `the source of its Kustomization ${source}`.trim(), hasChart: false }
+    ? newOwner(fluxName, (its) => `the source of ${its} Kustomization ${source}`)
     : null;
 }
 
 function argo({ tags, writers }: Marks): Owner | null {
   const id = (tags['argocd.argoproj.io/tracking-id'] ?? '') || (tags['argocd.argoproj.io/instance'] ?? '');
   if (id === '' && !writers.some((each) => each.startsWith('argocd'))) return null;
-  const place = `the source of its Application ${id.split(':')[0] ?? ''}`.trim();
-  return { name: 'Argo CD', place, hasChart: tags[managedBy] === 'Helm' };
+  const placeOf = (its: string) => `the source of ${its} Application ${id.split(':')[0] ?? ''}`;
+  return newOwner(argoName, placeOf, { hasChart: tags[managedBy] === 'Helm' });
 }
 
 function helm({ tags, writers }: Marks): Owner | null {
   const release = tags['meta.helm.sh/release-name'] ?? '';
   return release !== '' || tags[managedBy] === 'Helm' || writers.includes('helm')
-    ? { name: 'Helm', place: `the values of its release ${release}`.trim(), hasChart: true }
+    ? newOwner('Helm', (its) => `the values of ${its} release ${release}`, { hasChart: true })
     : null;
 }
 
@@ -136,7 +139,7 @@ function otherTool({ tags, writers }: Marks): Owner | null {
   // `kustomize` and `kubectl` would not undo a patch. kubebuilder's template has the label `kustomize`, and our manifests `lockwarden`.
   const label = (tags[managedBy] ?? '').replace(/^(?:(?:kustomize|kubectl).*|lockwarden)$/, '');
   const tool = label || writers.find((each) => /operator|controller|terraform|pulumi|^deploy@/i.test(each));
-  return tool === undefined ? null : { name: tool, place: 'its configuration', hasChart: false };
+  return tool === undefined ? null : newOwner(tool, (its) => `${its} configuration`);
 }
 
 /** Whether server-side apply manages the object, so that applying the unchanged manifests would conflict with a patch. */

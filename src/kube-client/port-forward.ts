@@ -32,6 +32,7 @@ const timeoutMs = 10_000;
 export async function openPortForward(config: KubeConfig, target: PortForwardTarget): Promise<Duplex> {
   const toPod = new PassThrough();
   const fromPod = new PassThrough();
+  // @ts-expect-error -- Node documents a pair of its own streams, but its types name only a pair of web streams
   const socket = Duplex.from({ writable: toPod, readable: fromPod });
   // An error before the caller has added a listener must not crash the process. The caller then finds the stream destroyed.
   socket.on('error', () => undefined);
@@ -75,7 +76,8 @@ function withOwnAgent(config: KubeConfig, signal: AbortSignal): KubeConfig {
 /** Turns the error of a port-forward into a KubeError. It adds advice for a 403, because client-node's message has only the HTTP status. */
 function forwardError(pod: string, cause: unknown): KubeError {
   const why = networkMessageOf(objectAt(cause)['message'] ?? cause);
-  const advice = why.includes('403') ? '; it needs `get` and `create` on `pods/portforward`' : '';
+  const isForbidden = why === 'Unexpected server response: 403';
+  const advice = isForbidden ? '; it needs `get` and `create` on `pods/portforward`' : '';
   return new KubeError('unreachable', `port-forward to the pod \`${pod}\` failed: ${why}${advice}`, {
     cause,
   });

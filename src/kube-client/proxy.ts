@@ -48,10 +48,12 @@ export function environmentVariable(environment: EnvironmentVariables, name: str
  * matches only subdomains.
  */
 function isExcepted(exception: string, host: string, port: string): boolean {
-  if (exception === '' || exception === '*') return exception === '*';
-  const [, name = '', only = port] =
+  if (exception === '') return false;
+  if (exception === '*') return true;
+  // A bare address is not split into name and port, because the end of an IPv6 address looks like a port.
+  const [, name = '', onlyPort = port] =
     isIP(exception) === 0 ? (/^\[?(.*?)\]?(?::(\d+))?$/.exec(exception) ?? []) : ['', exception];
-  if (only !== port) return false;
+  if (onlyPort !== port) return false;
   if (isIP(host) !== 0) return isWithin(name, host);
   const domain = name.replace(/^\*?\./, '');
   return host.endsWith(`.${domain}`) || (host === name && domain === name);

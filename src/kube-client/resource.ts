@@ -61,13 +61,8 @@ export type ObjectDeletedUnseen = Pick<WatchedObject<unknown>, 'namespace' | 'na
 export function parseWatchedObject<T>(value: unknown): WatchedObject<T> | null {
   if (!isObject(value)) return null;
   const { namespace, name, uid, resourceVersion } = fieldsOf(value['metadata']);
-  if (
-    typeof name !== 'string' ||
-    typeof resourceVersion !== 'string' ||
-    name === '' ||
-    resourceVersion === ''
-  )
-    return null;
+  if (typeof name !== 'string' || name === '') return null;
+  if (typeof resourceVersion !== 'string' || resourceVersion === '') return null;
   return { namespace: asText(namespace), name, uid: asText(uid), resourceVersion, object: value as T };
 }
 

@@ -28,7 +28,9 @@ export async function connectTcp(host: string, port: number, signal: AbortSignal
         } else if (sockets.every(({ errored }) => errored !== null))
           reject(sockets[0]?.errored ?? new Error('the host has no address'));
       };
-      const onError = (): unknown => winner ?? tryNext();
+      const onError = (): void => {
+        if (winner === undefined) tryNext();
+      };
       tryNext();
     });
     return winner;

@@ -1,6 +1,5 @@
 /** Decides which certificate a server must have, as kubectl does. */
 import { isIP } from 'node:net';
-// Node 20, on which the elector may run, lacks `getCACertificates`, so it cannot be imported by name.
 import * as tls from 'node:tls';
 
 type Given = Pick<tls.ConnectionOptions, 'ca' | 'cert' | 'pfx' | 'rejectUnauthorized' | 'servername'>;
@@ -14,7 +13,7 @@ export function trustOptions<T extends Given>(given: T, host: string): T {
     ...given,
     // Without a value, Node would follow NODE_TLS_REJECT_UNAUTHORIZED, which people set for other programs.
     rejectUnauthorized: isVerified,
-    ...(isVerified && given.ca === undefined && machineTrust((given.cert ?? given.pfx) === undefined)),
+    ...(isVerified && given.ca === undefined && machineTrust(given)),
     // Go trusts each certificate that it is given. OpenSSL would also need the root above it.
     allowPartialTrustChain: true,
     // SNI allows no IP address, and no final dot.
@@ -27,24 +26,22 @@ export function trustOptions<T extends Given>(given: T, host: string): T {
 
 let machineCas: string[] | undefined;
 let readingMs = 0;
-/**
- * The TLS context that connections without a client certificate share, because parsing the machine's hundreds of CAs blocks the process.
- */
+/** The TLS context that connections without a client certificate share, because parsing hundreds of CAs blocks the process. */
 let anonymousContext: tls.SecureContext | undefined;
 
-function machineTrust(isAnonymous: boolean): tls.ConnectionOptions {
+/** The options that make a connection trust the machine's CAs. */
+function machineTrust({ cert, pfx }: Given): tls.ConnectionOptions {
   const ca = (machineCas ??= readMachineCas());
-  if (!isAnonymous) return { ca };
+  const hasClientCertificate = (cert ?? pfx) !== undefined;
+  if (hasClientCertificate) return { ca };
   return {
     secureContext: (anonymousContext ??= tls.createSecureContext({ ca, allowPartialTrustChain: true })),
   };
 }
 
-function readMachineCas(): string[] | undefined {
-  const { getCACertificates: read } = tls as Partial<typeof tls>;
-  if (read === undefined) return undefined;
+function readMachineCas(): string[] {
   const startedMs = performance.now();
-  const all = [...new Set([...read('default'), ...read('system')])];
+  const all = [...new Set([...tls.getCACertificates('default'), ...tls.getCACertificates('system')])];
   readingMs = performance.now() - startedMs;
   return all;
 }

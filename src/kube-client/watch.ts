@@ -17,7 +17,7 @@ import { JsonLinesParser } from './json-lines.ts';
 import { listPages, readCurrentVersion } from './list.ts';
 import { TimeSlicer, urgentPace } from '../runtime/pacer.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
-import { confirmedVersion } from './quiet.ts';
+import { compareWithList } from './compare-with-list.ts';
 import { collectionPath } from './paths.ts';
 import {
   acceptHeaderFor,
@@ -91,9 +91,6 @@ interface WatchOptions {
 }
 
 interface WatchStatus {
-  readonly phase: 'idle' | 'listing' | 'watching' | 'waiting' | 'stopped';
-  /** Whether the first list is complete, like an informer's HasSynced. */
-  readonly synced: boolean;
   readonly connectedSince: MonotonicMs | null;
   /** When the last event or bookmark arrived. */
   readonly lastEventAt: MonotonicMs | null;
@@ -136,7 +133,7 @@ export const reconnectReason = 'Moved';
 export class Watch<T> {
   readonly #client: KubeClient;
   readonly #resource: WatchedResource<T>;
-  readonly #sink: WatchEventHandler<T>;
+  readonly #handler: WatchEventHandler<T>;
   readonly #clock: MonotonicClock;
   readonly #logger: Logger;
   readonly #sleep: Sleep;
@@ -155,7 +152,7 @@ export class Watch<T> {
   #spareVersion: string | null = null;
   #mustList = true;
   /** The last connection ended early, so etcd may have been restored in the meantime. */
-  #mustCheck = false;
+  #mustCheckRestore = false;
   /** The last connection hit the idle timeout, and no event has arrived since. */
   #isSilent = false;
   /** No connection has lasted `stableMs` since a 410 Gone. A further 410 then does not reset the back-off. */
@@ -166,8 +163,6 @@ export class Watch<T> {
   #hasMissed = false;
   #connections = 0;
   readonly #status: { -readonly [Key in Exclude<keyof WatchStatus, 'tracked'>]: WatchStatus[Key] } = {
-    phase: 'idle',
-    synced: false,
     connectedSince: null,
     lastEventAt: null,
     lists: 0,
@@ -177,12 +172,12 @@ export class Watch<T> {
   constructor(
     client: KubeClient,
     resource: WatchedResource<T>,
-    sink: WatchEventHandler<NoInfer<T>>,
+    handler: WatchEventHandler<NoInfer<T>>,
     options: WatchOptions,
   ) {
     this.#client = client;
     this.#resource = resource;
-    this.#sink = sink;
+    this.#handler = handler;
     this.#clock = options.clock;
     this.#logger = options.logger;
     this.#sleep = options.sleep;
@@ -201,7 +196,7 @@ export class Watch<T> {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
-    this.#update({ phase: 'stopped', connectedSince: null });
+    this.#status.connectedSince = null;
   }
 
   /** Whether the last comparison with a fresh list found a write that the watch had not delivered. */
@@ -215,7 +210,7 @@ export class Watch<T> {
 
   async #run(signal: AbortSignal): Promise<void> {
     for (;;) {
-      const error = await this.#once(signal);
+      const error = await this.#listAndWatch(signal);
       if (signal.aborted) return;
       if (error === null) continue;
       // A restarted API server has lost its watch history and answers 410 Gone. So the first 410 shows that the outage is over, and the new
@@ -224,18 +219,19 @@ export class Watch<T> {
         this.#backoff.reset();
       this.#hasExpired ||= error.kind === 'gone';
       const retryInMs = this.#backoff.nextMs(error.retryAfterMs);
-      this.#update({ phase: 'waiting' });
       this.#report(error, retryInMs);
       await this.#sleep(retryInMs, signal);
     }
   }
 
   /** Lists if necessary, then runs one watch request. Null if the API server ended it normally. */
-  async #once(signal: AbortSignal): Promise<KubeError | null> {
+  async #listAndWatch(signal: AbortSignal): Promise<KubeError | null> {
     try {
-      if (this.#mustList || (this.#mustCheck && (await this.#isRestored(signal)))) await this.#list(signal);
-      this.#mustCheck = true;
-      this.#mustCheck = !(await this.#watchOnce(signal));
+      const needsList = this.#mustList || (this.#mustCheckRestore && (await this.#isRestored(signal)));
+      if (needsList) await this.#list(signal);
+      // This stays set if the request throws.
+      this.#mustCheckRestore = true;
+      this.#mustCheckRestore = !(await this.#watchOnce(signal));
       return null;
     } catch (error) {
       const failure = this.#failureOf(error);
@@ -248,7 +244,7 @@ export class Watch<T> {
       this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large', 'not-found'].includes(failure.kind);
       return failure;
     } finally {
-      this.#update({ connectedSince: null });
+      this.#status.connectedSince = null;
     }
   }
 
@@ -263,12 +259,13 @@ export class Watch<T> {
 
   #report(error: KubeError, retryInMs: number): void {
     try {
-      this.#sink.disconnected(error, retryInMs);
+      this.#handler.disconnected(error, retryInMs);
     } catch (defect) {
       this.#failureOf(defect);
     }
   }
 
+  /** Returns a KubeError as it is. Any other error is a defect, which it logs and wraps. */
   #failureOf(error: unknown): KubeError {
     if (error instanceof KubeError) return error;
     this.#logger.error(
@@ -279,7 +276,6 @@ export class Watch<T> {
   }
 
   async #list(signal: AbortSignal): Promise<void> {
-    this.#update({ phase: 'listing' });
     this.#mustList = true;
     this.#tracked.listBegins();
     const take = (objects: readonly WatchedObject<T>[], version: string): void => {
@@ -294,25 +290,25 @@ export class Watch<T> {
           'etcd was restored from a backup',
         );
         this.#isSilent = false;
-        this.#sink.restored?.(version);
+        this.#handler.restored?.(version);
       }
       this.#advanceTo(version);
       this.#takePage(objects);
     };
     await listPages(this.#client, this.#resource, take, signal);
-    for (const object of this.#tracked.listEnds()) this.#sink.deletedUnseen(object);
+    for (const object of this.#tracked.listEnds()) this.#handler.deletedUnseen(object);
     this.#mustList = false;
-    this.#update({ lists: this.#status.lists + 1, synced: true });
-    this.#sink.synced();
+    this.#status.lists += 1;
+    this.#handler.synced();
   }
 
   #takePage(objects: readonly WatchedObject<T>[]): void {
     const wanted = objects.filter((object) => {
       const replaced = this.#tracked.replacedBy(object);
-      if (replaced !== null) this.#sink.deletedUnseen(replaced);
+      if (replaced !== null) this.#handler.deletedUnseen(replaced);
       return this.#tracked.note(object);
     });
-    if (wanted.length > 0) this.#sink.listed(wanted);
+    if (wanted.length > 0) this.#handler.listed(wanted);
   }
 
   /** Runs one watch request. True if the request lasted for its full `timeoutSeconds`. */
@@ -355,27 +351,27 @@ export class Watch<T> {
 
   async #readEvents(stream: KubeStream): Promise<void> {
     const over = new AbortController();
-    const silent = this.#closeWhenSilent(stream, over.signal);
-    const quiet = this.#closeWhenQuiet(stream, over.signal);
+    const timedOut = this.#closeOnIdleTimeout(stream, over.signal);
+    const replaced = this.#replaceWhenUnchanged(stream, over.signal);
     const behind = this.#closeWhenBehind(stream, over.signal);
     try {
       await this.#takeAll(stream, over.signal);
     } catch (error) {
       over.abort();
       if (await behind) throw new KubeError('gone', 'the watch is behind what is stored', { cause: error });
-      if (await quiet) return;
-      if (!(await silent)) throw error;
+      if (await replaced) return;
+      if (!(await timedOut)) throw error;
       this.#isSilent = true;
       throw new KubeError('timeout', `the watch was silent for ${idleMs} ms`, { cause: error });
     } finally {
       over.abort();
       stream.close();
-      await Promise.all([silent, quiet, behind]);
+      await Promise.all([timedOut, replaced, behind]);
     }
   }
 
   /** Closes the stream after the idle timeout, and resolves to whether it did. */
-  async #closeWhenSilent(stream: KubeStream, over: AbortSignal): Promise<boolean> {
+  async #closeOnIdleTimeout(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     if (!(await this.#untilIdle(idleMs, over))) return false;
     stream.close();
     return true;
@@ -385,15 +381,15 @@ export class Watch<T> {
    * Closes a stream that has long been silent, if a list shows that it has missed nothing, and then resolves to true. It is replaced
    * without an error, in case its connection has died unnoticed.
    */
-  async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
+  async #replaceWhenUnchanged(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const quietMs = idleMs * quietShare;
     while (await this.#untilIdle(quietMs, over)) {
       // If this process was frozen, the whole idle timeout may have passed. The idle timer then closes the watch, so no list is needed.
       if (this.#silentMs >= idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
-      const confirmed = await confirmedVersion(this.#client, this.#resource, progress, over);
-      if (typeof confirmed === 'string') {
-        if (this.#version === progress.version) this.#spareVersion = confirmed;
+      const comparison = await compareWithList(this.#client, this.#resource, progress, over);
+      if (comparison.kind === 'current') {
+        if (this.#version === progress.version) this.#spareVersion = comparison.version;
         this.#isSilent = false;
         stream.close();
         return true;
@@ -415,8 +411,8 @@ export class Watch<T> {
       const progress = { version: this.#version, tracked: this.#tracked.size };
       if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
       comparedAt = this.#clock.monotonicMs();
-      const confirmed = await confirmedVersion(this.#client, resource, progress, over, { isSmall: true });
-      this.#hasMissed = confirmed === false && (await waited(eventDelayMs)) && this.#writes === writes;
+      const { kind } = await compareWithList(this.#client, resource, progress, over, { isSmall: true });
+      this.#hasMissed = kind === 'behind' && (await waited(eventDelayMs)) && this.#writes === writes;
       if (!this.#hasMissed) continue;
       stream.close();
       return true;
@@ -444,7 +440,7 @@ export class Watch<T> {
     // An ERROR event does not show that the watch is healthy, so it must neither reset the back-off nor restart the idle timer.
     if (type === 'ERROR') throw kubeErrorFromWatch(payload);
     this.#status.lastEventAt = this.#clock.monotonicMs();
-    if (this.#isSilent) this.#sink.connected();
+    if (this.#isSilent) this.#handler.connected();
     this.#isSilent = false;
     this.#apply(asText(type), payload);
     // Counted only now, so that an event which throws does not make the watch look healthy.
@@ -472,13 +468,13 @@ export class Watch<T> {
   #deliver(type: string, object: WatchedObject<T>): void {
     switch (type) {
       case 'ADDED':
-        if (this.#tracked.note(object)) this.#sink.added(object);
+        if (this.#tracked.note(object)) this.#handler.added(object);
         return;
       case 'MODIFIED':
-        if (this.#tracked.note(object)) this.#sink.modified(object);
+        if (this.#tracked.note(object)) this.#handler.modified(object);
         return;
       case 'DELETED':
-        if (this.#tracked.forget(object)) this.#sink.deleted(object);
+        if (this.#tracked.forget(object)) this.#handler.deleted(object);
         return;
       default:
         throw new KubeError('malformed', `a watch event has the unknown type \`${type}\``);
@@ -487,15 +483,11 @@ export class Watch<T> {
 
   #connected(): MonotonicMs {
     const now = this.#clock.monotonicMs();
-    const restarts = this.#connections === 0 ? 0 : this.#status.restarts + 1;
+    this.#status.restarts = this.#connections;
     this.#connections += 1;
-    this.#update({ phase: 'watching', connectedSince: now, restarts });
-    if (!this.#isSilent) this.#sink.connected();
+    this.#status.connectedSince = now;
+    if (!this.#isSilent) this.#handler.connected();
     return now;
-  }
-
-  #update(change: Partial<Omit<WatchStatus, 'tracked'>>): void {
-    Object.assign(this.#status, change);
   }
 
   #watchQuery(timeoutSeconds: number): Readonly<Record<string, string>> {

@@ -7,9 +7,7 @@ import { unenforcedLockNames } from './built-in.ts';
 import { matchesPattern } from './pattern.ts';
 
 export const addOnNamespace = 'kube-system';
-/** The command that prints a policy which protects the add-ons' locks. */
-export const addOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
-export const addOnsManual = 'docs/locks.md#add-ons-in-kube-system';
+export const addOnsManual = 'docs/policies.md#add-ons-in-kube-system';
 
 /** The name patterns of Kubernetes' own locks, and of those named after a distribution or cloud provider. */
 const controlPlaneNames: readonly string[] = [

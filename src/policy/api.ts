@@ -10,7 +10,7 @@
 import { z } from 'zod';
 import { lockKinds } from '../core/lock.ts';
 import { enforcementActions, reasonDescriptions, type ViolationReason } from '../core/reasons.ts';
-import { durationRegexSource } from './duration.ts';
+import { adviceOnPolicyDuration, policyDurationPattern } from './duration.ts';
 import { objectNameLengthMax } from '../core/names/object-name.ts';
 
 export const apiGroup = 'lockwarden.dev';
@@ -38,11 +38,13 @@ const namePattern = z
 const namePatterns = (description: string): z.ZodOptional<z.ZodArray<typeof namePattern>> =>
   z.array(namePattern).min(1).max(listMaxItems).optional().describe(description);
 
+const durationError = ({ input }: { readonly input?: unknown }): string => adviceOnPolicyDuration(input);
+
 const duration = (description: string): z.ZodOptional<z.ZodString> =>
   z
-    .string()
-    .max(16)
-    .regex(new RegExp(`^${durationRegexSource}$`))
+    .string({ error: durationError })
+    .regex(new RegExp(policyDurationPattern), { error: durationError, abort: true })
+    .max(16, 'give at most 16 characters')
     .optional()
     .describe(`${description} Numbers with units: \`500ms\`, \`15s\`, \`1m30s\`.`);
 

@@ -1,4 +1,7 @@
-/** Tells the edits of a policy that may change what it checks from those that cannot. */
+/**
+ * Tracks since when a policy's *checks*, which are its spec without the messages, have been the same. So `review --may-enforce` need not
+ * wait for new evidence after an edit that only rewords a message.
+ */
 import { createHash } from 'node:crypto';
 import { fieldsOf, parseJson, type JsonObject } from '../core/locks/json.ts';
 import type { LockPolicyObject } from './api.ts';
@@ -39,6 +42,6 @@ export function savedChecksOf({
 export function checksSinceOf({ spec, generation }: Policy, object: LockPolicyObject): string | undefined {
   const followsSaved = generation <= lastValidGenerationOf(object) + 1;
   const saved = followsSaved ? savedChecksOf(object) : undefined;
-  // Version 0.4.0 leaves `checks` as it is when it saves another spec, so the hash must fit.
+  // A stored status may have the `checks` of another spec, so the hash must fit.
   return saved?.hash === checksHashOf(spec) ? saved.since : undefined;
 }

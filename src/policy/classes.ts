@@ -16,7 +16,7 @@ export interface NamespaceClass extends Pick<EffectivePolicy, 'renewals' | 'fail
   readonly namespaces: readonly string[];
 }
 
-/** The namespaces that deviate from the default, under which renewals are not sent and the webhook fails open. */
+/** The namespaces that deviate from the default, under which the webhook fails open, and gets renewals only with `--inspect-renewals`. */
 export interface NamespaceClasses {
   /** The namespaces for which the API server does not call the webhook at all. They include lockwarden's own. */
   readonly unguarded: readonly string[];
@@ -35,7 +35,9 @@ export function classifyNamespaces(
   const known = byStore.get(store);
   const classes = known?.version === store.version ? known.classes : new Map<string, NamespaceClasses>();
   byStore.set(store, { version: store.version, classes });
-  return remembered(classes, `${ownNamespace} ${kinds.join()}`, () => classesOf(store, kinds, ownNamespace));
+  return classes.getOrInsertComputed(`${ownNamespace} ${kinds.join()}`, () =>
+    classesOf(store, kinds, ownNamespace),
+  );
 }
 
 /**
@@ -46,6 +48,7 @@ const byStore = new WeakMap<
   PolicyStore,
   { readonly version: number; readonly classes: Map<string, NamespaceClasses> }
 >();
+/** The store returns the same list for a namespace until one of its policies changes. */
 const byPolicies = new WeakMap<readonly Policy[], Map<string, Treatment>>();
 
 /** What the policies of one namespace ask of the webhook. */
@@ -59,12 +62,6 @@ const specialTreatments: readonly Treatment[] = [
   { renewals: 'inspect', failurePolicy: 'Ignore' },
 ];
 
-function remembered<Value>(cache: Map<string, Value>, key: string, compute: () => Value): Value {
-  const value = cache.get(key) ?? compute();
-  cache.set(key, value);
-  return value;
-}
-
 function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace: string): NamespaceClasses {
   const guarded = [...store.namespaces].filter((name) => !isExcludedOrOwn(name, ownNamespace)).sort();
   const byTreatment = Map.groupBy(guarded, (namespace) => {
@@ -73,16 +70,18 @@ function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace:
       ({ spec }) => spec.inspectRenewals === true || spec.failurePolicy === 'Fail',
     );
     if (!mayBeSpecial) return defaultTreatment;
-    const treatments = byPolicies.get(policies) ?? new Map<string, Treatment>();
-    byPolicies.set(policies, treatments);
-    return remembered(treatments, kinds.join(), () => treatmentOf(store, namespace, kinds));
+    const treatments = byPolicies.getOrInsertComputed(policies, () => new Map<string, Treatment>());
+    return treatments.getOrInsertComputed(kinds.join(), () => treatmentOf(store, namespace, kinds));
   });
   const special = specialTreatments.map((each) => ({ ...each, namespaces: byTreatment.get(each) ?? [] }));
   // A selector cannot match the prefix `openshift-`, so each such namespace is excluded by name. Until a new one is listed, the API server
   // calls the webhook for it, which allows every write.
   const system = new Set([...excludedNamespaces, ...[...store.namespaces].filter(isExcludedNamespace)]);
   return {
-    unguarded: [...[...system].filter((name) => !isNamed(store, name, lockKinds)), ownNamespace].sort(),
+    unguarded: [
+      ...[...system].filter((name) => !isNamespaceListedFor(store, name, lockKinds)),
+      ownNamespace,
+    ].sort(),
     special: special.filter(({ namespaces }) => namespaces.length > 0),
   };
 }
@@ -122,6 +121,7 @@ function isOn(
   const named = new Set(turningOn.flatMap(({ spec }) => spec.match?.names ?? '*'));
   if (named.size === 0) return false;
   if ([...named].some(isOnFor)) return true;
+  // The option is off for these patterns in general, but may be on where they overlap a floor's names or an overriding policy's exclusions.
   const ofFloors = turningOff.some(({ ref }) => ref.kind === 'LockPolicy')
     ? policies.flatMap(({ spec }) => (spec.floor && spec.match?.names) ?? [])
     : [];
@@ -134,14 +134,14 @@ function isOn(
 }
 
 /**
- * Whether a ClusterLockPolicy for Leases lists the namespace by its exact name. Only that turns on protection in a namespace that is
- * excluded by default, like `kube-system`.
+ * Whether a ClusterLockPolicy for one of these kinds lists the namespace by its exact name. Only that turns on protection in a namespace
+ * that is excluded by default, like `kube-system`.
  */
-export function isNamedForLeases(store: PolicyStore, namespace: string): boolean {
-  return isNamed(store, namespace, ['Lease']);
-}
-
-function isNamed(store: PolicyStore, namespace: string, kinds: readonly LockKind[]): boolean {
+export function isNamespaceListedFor(
+  store: PolicyStore,
+  namespace: string,
+  kinds: readonly LockKind[],
+): boolean {
   const naming = store
     .policiesFor(namespace)
     .filter(({ spec }) => spec.match?.namespaces?.includes(namespace));

@@ -15,7 +15,6 @@ const burstMs = 3_000 * timeFactor;
 /** LIMIT: the value may be stale for at most this time after a policy has changed. */
 const restMsMax = 10_000;
 
-/** Caches the result of `compute` until the store changes, within the time budget. */
 export class DerivedFromPolicies<Value> {
   readonly #store: Pick<PolicyStore, 'version'>;
   readonly #clock: { monotonicMs(): number };

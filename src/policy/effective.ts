@@ -31,7 +31,7 @@ import {
   type UnderFloor,
 } from './floor.ts';
 import type { PolicyLayer, Policy, PolicyValues } from './policy.ts';
-import { describePolicy, isPolicyRefString, type PolicyRef } from './policy-ref.ts';
+import { describePolicy, type PolicyRef } from './policy-ref.ts';
 import { belongsToField, fieldValuesOf, requirements, settingsFrom } from './values.ts';
 
 export type PolicyFieldName = keyof PolicyValues;
@@ -79,6 +79,7 @@ export interface EffectivePolicy {
   readonly overruled?: readonly OverruledValue[];
 }
 
+/** Each rule, with the name of the field that sets its enforcement. */
 const rules = allViolationReasons.map((reason) => [reason, `rules[${reason}]`] as const);
 
 const strictness = (enforcement: Enforcement): number => enforcementSeverity[enforcement];
@@ -121,6 +122,8 @@ export class EffectivePolicyBuilder {
   #ofCluster: PolicyLayer | undefined;
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<PolicyFieldName, string>();
+  /** The sources that are policies, and not a floor or the cluster's default. */
+  readonly #policyNames = new Set<string>();
   readonly #changedBy = new Map<ViolationReason, string>();
   /** For each field, the most specific policy that has set it, even if a floor later overrules the value. */
   readonly #setters = new Map<PolicyFieldName, Policy>();
@@ -164,11 +167,11 @@ export class EffectivePolicyBuilder {
    * @param isKeptInspected whether a floor overrules a LockPolicy's `inspectRenewals: false` in the lock's namespace
    */
   build(isKeptInspected: boolean): EffectivePolicy {
-    const wanted = this.#snapshot();
-    const { origins, floors } = this.#applyFloors(wanted);
+    const beforeFloors = this.#snapshot();
+    const { origins, floors } = this.#applyFloors(beforeFloors);
     const values = this.#merged();
     const floorSpecs = this.#floors().map(({ floor }) => floor);
-    const sparesHolder = rulesSparingHolder(floorSpecs, wanted.values, values, isKeptInspected);
+    const sparesHolder = rulesSparingHolder(floorSpecs, beforeFloors.values, values, isKeptInspected);
     const tightened = this.#tightened(values);
     const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
     if (withConditions.length > 0)
@@ -217,7 +220,7 @@ export class EffectivePolicyBuilder {
       values: TightenedSettings['values'],
     ): readonly TightenedSettings[] => {
       const policy = this.#sources.get(field) ?? '';
-      return isPolicyRefString(policy) ? [{ policy, values }] : [];
+      return this.#policyNames.has(policy) ? [{ policy, values }] : [];
     };
     return [
       ...(toleranceMs > tolerance ? by('tolerance', { toleranceMs }) : []),
@@ -263,7 +266,9 @@ export class EffectivePolicyBuilder {
     const valueOf = ({ layer }: Policy): PolicyValues[F] => layer[field] as PolicyValues[F];
     const winner = setters.reduce((a, b) => (priority(valueOf(b)) > priority(valueOf(a)) ? b : a));
     this.#inherited[field] = this.#values[field];
-    this.#set(field, winner.layer[field], describePolicy(winner.ref));
+    const source = describePolicy(winner.ref);
+    this.#policyNames.add(source);
+    this.#set(field, winner.layer[field], source);
     this.#setters.set(field, winner);
     if (setters.some((policy) => !isSame(valueOf(policy), valueOf(winner))))
       this.#conflicts.push({ field, between: setters.map(({ ref }) => ref), winner: winner.ref });
@@ -273,30 +278,32 @@ export class EffectivePolicyBuilder {
    * Applies the floors, one after another, to the values that LockPolicies have set. A stricter floor also raises a value that a milder one
    * has raised already. Values of ClusterLockPolicies are never changed.
    */
-  #applyFloors(wanted: Snapshot): {
+  #applyFloors(beforeFloors: Snapshot): {
     readonly origins: Origins;
     readonly floors: readonly PolicyFloorSettings[];
   } {
-    const { values: cluster, origins: inherited } = this.#cluster ?? wanted;
+    const { values: cluster, origins: inherited } = this.#cluster ?? beforeFloors;
     const floors = this.#floors();
     for (const { floor, name } of floors) this.#raiseRules({ floor, cluster, team: this.#merged() }, name);
     const team = this.#merged();
     for (const { floor, name } of floors) this.#limitValues({ floor, cluster, team: this.#merged() }, name);
 
     const { tolerance } = this.#merged();
-    const origins = { ...wanted.origins };
+    const origins = { ...beforeFloors.origins };
     const checks = floors.flatMap(({ floor, name }) => {
       const under = { floor, cluster, team };
       const ofFloor: Origins = {};
       for (const reason of allViolationReasons) {
+        // A rejection names the floor's policy if a LockPolicy has set the rule, and the floor's own text demands the enforcement that it
+        // now has. Otherwise the floor passes on the origin that the rule has among the ClusterLockPolicies, if it has one.
         const isConfigured = configuringFieldOf(reason, cluster, team) !== undefined;
-        const isHeld = !isConfigured && keptEnforcement(under, reason) === team.rules[reason];
+        const isKeptByFloor = !isConfigured && keptEnforcement(under, reason) === team.rules[reason];
         const isImposed =
-          isHeld &&
+          isKeptByFloor &&
           this.#localSetterOf(reason) !== undefined &&
           ownEnforcementOf(floor, reason) === team.rules[reason];
         ofFloor[reason] = isImposed ? name : (inherited[reason] ?? name);
-        if (isHeld && team.rules[reason] !== 'Audit') origins[reason] = ofFloor[reason];
+        if (isKeptByFloor && team.rules[reason] !== 'Audit') origins[reason] = ofFloor[reason];
       }
       return floorSettingsOf(under, tolerance, ofFloor) ?? [];
     });
@@ -308,7 +315,6 @@ export class EffectivePolicyBuilder {
     return { origins, floors: checks };
   }
 
-  /** The floors, each with the name of its policy. */
   #floors(): readonly { readonly floor: FloorSpec; readonly name: string }[] {
     return this.#policies.flatMap((policy) => {
       const floor = floorOf(policy);
@@ -343,8 +349,9 @@ export class EffectivePolicyBuilder {
   /** The LockPolicy that decides how a rule is enforced. Undefined if a ClusterLockPolicy or the defaults decide that. */
   #localSetterOf(reason: ViolationReason): Policy | undefined {
     const own = this.#setters.get(`rules[${reason}]`);
-    const general =
-      (this.#values.enforcement ?? 'Deny') === 'Deny' ? generalFields : generalFields.toReversed();
+    // An `enforcement` below `Deny` caps the profile, so its setter is tried first.
+    const isCapped = (this.#values.enforcement ?? 'Deny') !== 'Deny';
+    const general = isCapped ? generalFields.toReversed() : generalFields;
     const setters = own === undefined ? general.map((field) => this.#setters.get(field)) : [own];
     return setters.find((policy) => policy?.ref.kind === 'LockPolicy');
   }
@@ -354,6 +361,7 @@ export class EffectivePolicyBuilder {
     this.#sources.set(field, source);
   }
 
+  /** The values as merged so far, and for each rule the policy that its violations name. */
   #snapshot(): Snapshot {
     const values = this.#merged();
     const isShortened = values.tolerance < this.#base.toleranceMs;
@@ -369,7 +377,7 @@ export class EffectivePolicyBuilder {
         this.#sources.get('enforcement'),
         this.#changedBy.get(reason),
         isShortened && aboutTolerance.includes(reason) ? this.#sources.get('tolerance') : undefined,
-      ].find((source) => source !== undefined && isPolicyRefString(source));
+      ].find((source) => source !== undefined && this.#policyNames.has(source));
       if (origin !== undefined) origins[reason] = origin;
     }
     return { values, origins };

@@ -5,7 +5,6 @@
  */
 import type { ASTNode, Environment } from '@marcbachmann/cel-js';
 
-/** The steps that are left. */
 interface CelStepBudget {
   steps: number;
 }

@@ -27,7 +27,6 @@ const nestedLoopsMax = 2;
 /** LIMIT: the error may quote a long value, and a warning should stay short. */
 const failureLengthMax = 100;
 
-/** The type of `leaseDurationSeconds`. */
 type DurationType = 'double' | 'int';
 
 interface Dialect {
@@ -91,8 +90,8 @@ function compileWith(durationType: DurationType, expression: string): CompiledEx
   try {
     const parsed = dialect.environment.parse(expression);
     // First, because type-checking a complex expression is costly too.
-    const rejected = rejection(parsed.ast, 0);
-    if (rejected !== null) return { ok: false, why: rejected };
+    const why = whyTooSlow(parsed.ast, 0);
+    if (why !== null) return { ok: false, why };
     const reads = [...new Set(variablesIn(parsed.ast))];
     const checked = parsed.check();
     if (!checked.valid) return { ok: false, why: firstLine(checked.error) };
@@ -113,7 +112,7 @@ function evaluatorOf(
     const budget = { steps: half };
     try {
       const value = meter.within(budget, () =>
-        parsed({ ...view, before: typed(view.before, durationType), after: typed(view.after, durationType) }),
+        parsed({ ...view, before: toCel(view.before, durationType), after: toCel(view.after, durationType) }),
       );
       return typeof value === 'boolean' ? value : null;
     } catch (error) {
@@ -129,7 +128,7 @@ function evaluatorOf(
  * Converts a record's numbers to their CEL types, because the library treats a JavaScript number as a double. As an `int`, a duration is
  * rounded up, so that a fraction cannot slip under a maximum.
  */
-function typed(view: CelWrite['before'], durationType: DurationType): object {
+function toCel(view: CelWrite['before'], durationType: DurationType): object {
   const seconds = view.leaseDurationSeconds;
   return {
     ...view,
@@ -141,7 +140,7 @@ function typed(view: CelWrite['before'], durationType: DurationType): object {
 const loops: readonly string[] = ['all', 'exists', 'exists_one', 'map', 'filter'];
 
 /** Why an expression could take too long to evaluate. Null if it is acceptable. */
-function rejection(node: ASTNode, loopsAround: number): string | null {
+function whyTooSlow(node: ASTNode, loopsAround: number): string | null {
   const name = node.op === 'rcall' || node.op === 'call' ? node.args[0] : '';
   // JavaScript's regular expressions backtrack, so a tenant's could block the process.
   if (name === 'matches') return '`matches` is not offered; use startsWith, endsWith, contains or like';
@@ -149,7 +148,7 @@ function rejection(node: ASTNode, loopsAround: number): string | null {
   const inside = isLoop ? loopsAround + 1 : loopsAround;
   if (inside > nestedLoopsMax) return `loops are nested deeper than ${nestedLoopsMax}`;
   for (const child of subexpressionsOf(node)) {
-    const found = rejection(child, inside);
+    const found = whyTooSlow(child, inside);
     if (found !== null) return found;
   }
   return null;

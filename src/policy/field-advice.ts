@@ -32,12 +32,11 @@ export function adviceOnField(path: FieldPath, schema: JsonSchema): string {
 
 export const fillOrDelete = 'fill it in, or delete its line';
 
-/** Says how to mean everything if a blank field seems to narrow a policy. Deleting its line would widen the policy without saying so. */
+/** Advises on a field without a value. For one that selects locks, it does not advise deleting it, which would silently widen the policy. */
 export function adviceOnBlank([, section, field]: FieldPath, kind: PolicyRef['kind']): string {
-  const narrows = [undefined, 'names', 'namespaces', 'namespaceSelector'].includes(
-    field as string | undefined,
-  );
-  if (section !== 'match' || !narrows) return fillOrDelete;
+  const isWholeSection = field === undefined;
+  const selects = isWholeSection || ['names', 'namespaces', 'namespaceSelector'].includes(String(field));
+  if (section !== 'match' || !selects) return fillOrDelete;
   const list = kind === 'LockPolicy' || field === 'names' ? 'names' : 'namespaces';
   return `fill it in; to mean all, write \`match.${list}: ['*']\`, or create a new policy without \`match\``;
 }

@@ -91,8 +91,8 @@ interface Field<Spec, Value> {
   /** Ranks a value. Among equally specific policies, the highest wins, and then the first. */
   readonly priority: (value: Value) => number;
   /**
-   * The value under a floor, or undefined if the floor does not restrict the LockPolicy's. If it is `own`, writes are checked against the
-   * inherited value too.
+   * The value under a floor, given the ClusterLockPolicies' (`inherited`) and the LockPolicy's (`own`). Undefined if the floor does not
+   * restrict the latter. If it returns `own`, that stays, but writes are checked against the inherited value too.
    */
   readonly limit: (inherited: Value, own: Value, floor: FloorDemands) => Value | undefined;
   /** The part of the inherited value that this second check needs. By default it is the whole. */
@@ -177,7 +177,8 @@ const described = {
       const max = parseDurationMs(spec.toleranceMax ?? '');
       const longest = Math.max(inherited, max ?? 0);
       if (own <= longest) return undefined;
-      return max !== null || cap('PrematureTakeover') === 'Deny' ? longest : own;
+      const isBinding = max !== null || cap('PrematureTakeover') === 'Deny';
+      return isBinding ? longest : own;
     },
     relaxes: true,
     addsChecks: (before, after) => (after < before ? 'early takeovers' : null),
@@ -295,7 +296,7 @@ const described = {
       dropsAny(before.usernames, after.usernames) || dropsAny(before.groups, after.groups) ? 'users' : null,
     requires: null,
   },
-  // Those of all policies apply together, so they neither conflict nor need a floor.
+  // The conditions of all policies apply together, so they neither conflict nor need a floor.
   conditions: {
     read: (conditions, { compile }) => conditions.map((each, index) => compile(each, index, 'expression')),
     show: (conditions) => listed(conditions.map(({ name }) => name)),
@@ -317,7 +318,7 @@ const described = {
     show: String,
     priority: Number,
     // No floor lets a LockPolicy turn this off, because a renewal that never reaches the webhook cannot even be recorded.
-    limit: (inherited, own) => (inherited && !own) || undefined,
+    limit: (inherited, own) => (inherited && !own ? inherited : undefined),
     relaxes: false,
     addsChecks: (before, after) => (after && !before ? inspectedRenewals : null),
     requires: null,
@@ -347,8 +348,8 @@ const described = {
       const releasesEarly = rankOf(own.action) >= rankOf('Release');
       if (!releasesEarly || kept('PrematureTakeover') !== 'Deny') return undefined;
       const mayRelease = stated('DeadHolderTakeover') !== 'Deny';
-      const most = mayRelease && inherited.action !== 'ReleaseSilent' ? 'Release' : inherited.action;
-      const action = rankOf(own.action) > rankOf(most) ? most : own.action;
+      const strongest = mayRelease && inherited.action !== 'ReleaseSilent' ? 'Release' : inherited.action;
+      const action = rankOf(own.action) > rankOf(strongest) ? strongest : own.action;
       const container = mayRelease || own.container === null ? own.container : inherited.container;
       return action === own.action && container === own.container ? undefined : { action, container };
     },

@@ -32,7 +32,7 @@ export interface StoredPolicy {
 type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & {
   /** When the policy was created, in RFC 3339. Empty if that is not known. */
   readonly createdAt: string;
-  weight: QuotaUsage;
+  usage: QuotaUsage;
 };
 
 /** Whether `a` comes before `b` in the quota: by age, then by name. */
@@ -66,14 +66,14 @@ export class PolicyGroup {
   put(object: UnvalidatedPolicy): StoredPolicy {
     const entry = this.#byName.get(object.ref.name) ?? this.#insert(object);
     entry.generation = object.generation;
-    entry.weight = quotaUsageOf(object.spec);
+    entry.usage = quotaUsageOf(object.spec);
     this.#applyLimits(entry);
     if (entry.overLimit !== undefined) return entry;
     const parsed = parseVersion(object, lastValidSpecOf(object, entry.inForce));
     entry.faults = parsed.ok ? [] : parsed.faults;
     entry.inForce = parsed.ok ? parsed.policy : lastValidOf(object, entry.inForce);
     if (!parsed.ok && entry.inForce !== null) {
-      entry.weight = combineQuotaUsage(entry.weight, quotaUsageOf(entry.inForce.spec), Math.max);
+      entry.usage = combineQuotaUsage(entry.usage, quotaUsageOf(entry.inForce.spec), Math.max);
       this.#applyLimits(entry);
     }
     return entry;
@@ -99,7 +99,7 @@ export class PolicyGroup {
     const isKnown = this.#byName.has(ref.name);
     const counted = others.filter(({ overLimit }) => !isKnown || overLimit === undefined);
     return exceededQuota(
-      counted.reduce((sum, { weight }) => combineQuotaUsage(sum, weight), quotaUsageOf(spec)),
+      counted.reduce((sum, { usage }) => combineQuotaUsage(sum, usage), quotaUsageOf(spec)),
     );
   }
 
@@ -110,7 +110,7 @@ export class PolicyGroup {
       inForce: null,
       faults: [],
       createdAt,
-      weight: noQuotaUsage,
+      usage: noQuotaUsage,
     };
     this.#byName.set(ref.name, entry);
     const position = this.#entries.findLastIndex((other) => isBefore(other, entry)) + 1;
@@ -131,7 +131,7 @@ export class PolicyGroup {
         if (changed !== undefined && isBefore(entry, changed)) leaveOut(changed, limit);
         return;
       }
-      total = combineQuotaUsage(total, entry.weight);
+      total = combineQuotaUsage(total, entry.usage);
       limit ??= exceededQuota(total) ?? undefined;
       if (limit === undefined) entry.overLimit = undefined;
       else leaveOut(entry, limit);

@@ -1,5 +1,6 @@
 /** Quotas on the LockPolicies of one namespace, because all tenants share the memory and the single thread of each replica. */
-import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
+import { listAt, textAt } from '../core/locks/json.ts';
+import { sum } from '../runtime/lists.ts';
 
 /** How much of each quota some policies use. */
 export interface QuotaUsage {
@@ -44,12 +45,8 @@ export function quotaUsageOf(spec: unknown): QuotaUsage {
     policies: 1,
     wide: Number(names.length === 0 || names.some((each) => String(each).includes('*'))),
     // A pattern counts once for each `*`, because each costs a search in the lock's name.
-    patterns: patterns.reduce(
-      (sum: number, each) => sum + Math.max(1, String(each).split('*').length - 1),
-      0,
-    ),
-    expressions: [...expressions, textAt(jsonValueAt(spec, 'candidates'), 'holderExpression')].join('')
-      .length,
+    patterns: sum(patterns.map((each) => Math.max(1, String(each).split('*').length - 1))),
+    expressions: [...expressions, textAt(spec, 'candidates', 'holderExpression')].join('').length,
     characters: JSON.stringify(spec ?? {}).length,
   };
 }

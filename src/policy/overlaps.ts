@@ -17,7 +17,7 @@ interface PatternOverlaps {
 }
 
 interface Budget {
-  /** How many more overlaps may be added. Each further list of patterns can multiply their number. */
+  /** How many more overlaps may be added. Each further list of patterns can multiply their number. -1 once either budget is used up. */
   overlaps: number;
   /** How many more steps may be taken. They grow exponentially with the number of wildcards, which tenants choose. */
   steps: number;

@@ -54,11 +54,11 @@ export function placeholderNameFor(pattern: string): string {
 /** Ranks a pattern by its number of literal characters. An exact name ranks above all wildcard patterns. */
 export function patternSpecificity(pattern: string): number {
   const literal = pattern.replaceAll('*', '').length;
-  return pattern.includes('*') ? literal : nameNarrowness;
+  return pattern.includes('*') ? literal : exactNameRank;
 }
 
 /** LIMIT: an exact name must rank above every wildcard pattern, which has at most 253 literal characters. */
-const nameNarrowness = 1_000;
+const exactNameRank = 1_000;
 
 export function patternsOverlap(a: string, b: string): boolean {
   if (!a.includes('*')) return matchesPattern(b, a);

@@ -53,7 +53,7 @@ export interface PolicyValidationError {
   readonly path: readonly PropertyKey[];
   readonly field: string;
   readonly why: string;
-  /** Set if a string does not match its field's regular expression, which `why` then quotes. */
+  /** Set if a string does not match its field's regular expression. `why` then quotes it, except for a duration. */
   readonly isMisformed?: true;
 }
 
@@ -96,7 +96,7 @@ export function formatFieldPath(path: readonly PropertyKey[]): string {
   return steps.join('').replace(/^\./, '');
 }
 
-function faultAt(pathInSpec: readonly PropertyKey[], why: string): PolicyValidationError {
+export function faultAt(pathInSpec: readonly PropertyKey[], why: string): PolicyValidationError {
   const path = ['spec', ...pathInSpec];
   return { path, field: formatFieldPath(path), why };
 }

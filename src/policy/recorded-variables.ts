@@ -1,4 +1,4 @@
-/** Which expressions can be checked again from lockwarden's record of a write. */
+/** Tells which CEL expressions of a policy can be evaluated later on the log record of a write, as `review --may-enforce` does. */
 import type { CompiledPolicyCondition } from '../core/settings.ts';
 
 /** The CEL variables that every record shows. */

@@ -1,6 +1,6 @@
 /**
- * Finds the blank fields that `kubectl apply` and Argo CD remove before they send an object. Only their copy of the manifest, in an
- * annotation, still has those.
+ * Finds the *blanks*, or fields without a value, that `kubectl apply` and Argo CD remove from a policy or a fence before they send it. Only
+ * their copy of the manifest, in an annotation, still has those.
  * SOURCE: https://github.com/kubernetes/kubectl/blob/v0.34.0/pkg/cmd/apply/apply.go (pruneNullsFromMap)
  */
 import { isDeepStrictEqual } from 'node:util';

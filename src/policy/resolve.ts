@@ -15,7 +15,7 @@ import type { Policy } from './policy.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Labels } from './selector.ts';
 
-interface PolicyResolutionInput {
+export interface PolicyResolutionInput {
   readonly lock: LockRef;
   readonly namespaceLabels: Labels;
   /** The policies to merge. Those that do not cover the lock are ignored. */
@@ -49,10 +49,10 @@ export function resolveEffectivePolicy(
   // A policy that matches all locks must not override the built-in exceptions. So a policy applies in a namespace like `kube-system` only
   // if it lists that namespace. Elsewhere, it applies to a lock that is excluded or not enforced by default, such as Istio's, only if its
   // name pattern is narrower than `*`.
-  const applies = ({ spec, scope }: Policy): boolean =>
-    isSystem
-      ? standsFor !== null || spec.match?.namespaces?.includes(lock.namespace) === true
-      : base === builtInDefaults || scope.nameRank(lock.name) !== 0;
+  const applies = ({ spec, scope }: Policy): boolean => {
+    if (isSystem) return standsFor !== null || spec.match?.namespaces?.includes(lock.namespace) === true;
+    return base === builtInDefaults || scope.nameRank(lock.name) !== 0;
+  };
   const covering = [];
   for (const policy of policies) {
     const rank = policy.scope.lockRank(lock, namespaceLabels);
@@ -83,13 +83,13 @@ export function resolveEffectivePolicy(
   const merged = builder.build(isKeptInspected);
   const isInspected = merged.renewals === 'inspect' || request.inspectsAll === true;
   const isOnePodPerIdentity = isInspected && builder.deniesDuplicates();
-  const exclusive = isOnePodPerIdentity && {
-    settings: { ...merged.settings, onePodPerIdentity: true } as const,
-  };
+  const settings = isOnePodPerIdentity
+    ? { ...merged.settings, onePodPerIdentity: true as const }
+    : merged.settings;
   // No policy can inspect renewals or fail closed in namespaces like `kube-system`: the control plane must not wait for lockwarden.
   const effective: EffectivePolicy = isSystem
     ? { ...merged, renewals: 'skip', failurePolicy: 'Ignore' }
-    : { ...merged, ...exclusive };
+    : { ...merged, settings };
   shared?.set(key, effective);
   return effective;
 }

@@ -13,7 +13,7 @@ type Ranking = (name: string) => number | null;
 /** LIMIT: the ranks for namespace, name and kind are the digits of one number in this base, so each must be lower than it. */
 const radix = 10_000;
 
-/** Matches locks against the `match` of one policy. A higher rank is more specific, and null means no match. */
+/** Matches locks against the `match` of one policy. */
 export class PolicyLockMatcher {
   readonly kinds: readonly LockKind[];
   readonly nameRank: Ranking;

@@ -68,14 +68,17 @@ export function blankPathsIn(object: unknown, { schema }: CheckedKind): readonly
   return firstFew(paths).map((path) => path.map(shortened));
 }
 
-/** Stops the search early, because an object can have thousands of slips. */
+/** Takes the first items and stops the search, because an object can have thousands of slips. */
 function firstFew<Item>(items: Iterable<Item>): readonly Item[] {
   const found: Item[] = [];
-  for (const item of items) if (found.push(item) === faultsMax) break;
+  for (const item of items) {
+    found.push(item);
+    if (found.length === faultsMax) break;
+  }
   return found;
 }
 
-/** It follows the schema, and so ends even in a value that is nested without limit. */
+/** Yields the path of each known field without a value. It follows the schema, and so ends even in a value that is nested without limit. */
 function* blanksIn(value: unknown, schema: JsonSchema, path: FieldPath): Generator<FieldPath> {
   if (Array.isArray(value) && schema.items !== undefined)
     for (const [index, item] of value.entries()) yield* blanksIn(item, schema.items, [...path, index]);

@@ -12,7 +12,7 @@ import { storedSlipsOf } from './stored-slips.ts';
 export function readPolicyObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const kind = checkedPolicyKinds[ref.kind];
   const saved = parseJson(object.status?.lastValid?.spec ?? '');
-  // The API server does not check an unknown field, so it may be nested too deeply to be measured.
+  // The API server does not check an unknown field, so it may be nested too deeply to be measured for the quota. Such a spec is left out.
   const isUnchecked = unknownPathsIn(object, kind).length > 0;
   // A later version may have saved a field that this one would ignore.
   const isUsable = isObject(saved) && unknownPathsIn({ spec: saved }, kind).length === 0;

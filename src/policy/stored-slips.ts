@@ -1,4 +1,4 @@
-/** Finds the slips of a stored policy or fence, which is there although no webhook has accepted it. */
+/** Finds unknown and blank fields (*slips*) in a stored policy or fence. The webhook rejects those, but may not have been asked. */
 import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
 import { valueAtFieldPath } from '../text/input/manifests.ts';
 import type { PolicyValidationError } from './policy.ts';
@@ -21,7 +21,7 @@ export function storedSlipsOf(
  * invalid. It stays so until its `spec` changes, or the corrected file is applied.
  */
 function fieldsDroppedFrom(object: unknown, kind: CheckedKind): readonly PolicyValidationError[] {
-  if (!isCalledInvalid(object)) return [];
+  if (!isMarkedInvalid(object)) return [];
   const paths = unknownPathsIn(lastAppliedOf(object), kind);
   const dropped = paths.filter((path) => valueAtFieldPath(object, path) === undefined);
   const remedy = 'apply the corrected file, and in Argo CD sync it by hand';
@@ -31,7 +31,7 @@ function fieldsDroppedFrom(object: unknown, kind: CheckedKind): readonly PolicyV
 }
 
 /** Whether the status says that the present generation is invalid. A policy has a condition for that, and a fence a reason. */
-export function isCalledInvalid(object: unknown): boolean {
+export function isMarkedInvalid(object: unknown): boolean {
   const generation = jsonValueAt(object, 'metadata', 'generation');
   if (jsonValueAt(object, 'status', 'observedGeneration') !== generation) return false;
   const reasons = listAt(object, 'status', 'conditions').map((each) => textAt(each, 'reason'));

@@ -43,6 +43,7 @@ export function withSuiteNames(text: string, standsFor: (namespace: string) => s
   return text.replaceAll(testName, (found, namespace: string, dash: string) => {
     const named = standsFor(namespace);
     if (named === null) return found;
+    // With a dash, the namespace is the prefix of a ClusterLockPolicy's name, and is removed.
     return dash === '' ? named : '';
   });
 }

@@ -1,4 +1,4 @@
-/** Converts between the values of fields and the core's `Settings`, and answers questions about all fields from their descriptions. */
+/** Converts between the values of a policy's fields and the core's `Settings`, and lists from fields.ts what they require of candidates. */
 import { reasonNeeds, type RequirementReason, type ViolationReason } from '../core/reasons.ts';
 import { builtInDefaults, floorAndOwnSettings, type Settings } from '../core/settings.ts';
 import {
@@ -47,6 +47,7 @@ function checksAddedByField(field: FieldName, before: WithSettings, after: WithS
   const earlier = rejectingValuesOf(field, before);
   return rejectingValuesOf(field, after).flatMap((value) => {
     const added = earlier.map((each) => addedBetween(field, each, value));
+    // The value adds a check only if it does so compared with each of the earlier values.
     return added.includes(null) ? [] : (added[0] ?? []);
   });
 }

@@ -3,26 +3,23 @@
  * "remove it", so a blank line would otherwise widen the policy without leaving a trace.
  */
 import { clusterPolicyDefinition, type ClusterLockPolicySpec } from './api.ts';
-import type { PolicyValidationError } from './policy.ts';
+import { faultAt, type PolicyValidationError } from './policy.ts';
 import { selectorAsRequirements } from './selector.ts';
 
-const noLimitOnNamespaces: PolicyValidationError = {
-  path: ['spec', 'match', 'namespaces'],
-  field: 'spec.match.namespaces',
-  why: "the edit removes the limit on namespaces (to mean all but the excluded ones, write `['*']`, or create a new policy without `match`)",
-};
+const noLimitOnNamespaces = faultAt(
+  ['match', 'namespaces'],
+  "the edit removes the limit on namespaces (to mean all but the excluded ones, write `['*']`, or create a new policy without `match`)",
+);
 
-const emptyMatch: PolicyValidationError = {
-  path: ['spec', 'match'],
-  field: 'spec.match',
-  why: "the edit leaves it empty (to mean all locks, write `match.names: ['*']`, or delete `match`)",
-};
+const emptyMatch = faultAt(
+  ['match'],
+  "the edit leaves it empty (to mean all locks, write `match.names: ['*']`, or delete `match`)",
+);
 
-const emptySelector: PolicyValidationError = {
-  path: ['spec', 'match', 'namespaceSelector'],
-  field: 'spec.match.namespaceSelector',
-  why: "the edit leaves it empty (to mean all, delete it and write `match.namespaces: ['*']`)",
-};
+const emptySelector = faultAt(
+  ['match', 'namespaceSelector'],
+  "the edit leaves it empty (to mean all, delete it and write `match.namespaces: ['*']`)",
+);
 
 /** @param lastValidSpec null if no version has been valid */
 export function faultsOfEdit(

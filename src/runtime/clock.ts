@@ -17,7 +17,6 @@ export interface Clock {
   wallMs(): number;
 }
 
-/** The operating system's clocks. */
 interface RawSystemClocks {
   /** A monotonic time that stands still while the machine is suspended. */
   runningMs(): number;
@@ -37,17 +36,17 @@ const suspendMinMs = 50;
 
 /** Creates the real clock, whose monotonic time includes the time in which the machine was suspended. */
 export function systemClock(sources: RawSystemClocks = machineClocks): Clock {
-  const bootLeadMs = sources.bootMs() - sources.runningMs();
-  let wallLeadMs = sources.wallMs() - sources.runningMs();
+  const bootOffsetMs = sources.bootMs() - sources.runningMs();
+  let lastWallOffsetMs = sources.wallMs() - sources.runningMs();
   let suspendedMs = 0;
   return {
     monotonicMs: () => {
       const runningMs = sources.runningMs();
-      const leadMs = sources.wallMs() - runningMs;
-      if (Math.abs(leadMs - wallLeadMs) >= suspendMinMs) {
+      const wallOffsetMs = sources.wallMs() - runningMs;
+      if (Math.abs(wallOffsetMs - lastWallOffsetMs) >= suspendMinMs) {
         // Either the wall clock was set, or the machine was suspended. The boot clock advances only in the second case.
-        wallLeadMs = leadMs;
-        const sleptMs = sources.bootMs() - runningMs - bootLeadMs;
+        lastWallOffsetMs = wallOffsetMs;
+        const sleptMs = sources.bootMs() - runningMs - bootOffsetMs;
         // INVARIANT: the suspended time only grows, so the monotonic time never goes backwards.
         if (sleptMs - suspendedMs >= suspendMinMs) suspendedMs = sleptMs;
       }

@@ -39,7 +39,7 @@ export class LockwardenError extends Error {
   override readonly name = 'LockwardenError';
   readonly code: ErrorCode;
 
-  constructor(code: ErrorCode, message: string, options?: { readonly cause?: unknown }) {
+  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
   }
@@ -49,8 +49,32 @@ export function usageError(message: string): LockwardenError {
   return new LockwardenError('UsageInvalid', message);
 }
 
-export function misusedFlagError(flag: string, advice: string): LockwardenError {
-  return usageError(`${flag} cannot be used like this: ${advice}`);
+/** Names a flag as the user has set it: by itself, or by its variable. With `value`, a variable is named only if it has that value. */
+export type FlagNamer = (flag: string, value?: string) => string;
+
+/** An error that names flags. The code that checks a flag does not know if a variable has set it, so the CLI words the error again. */
+export class FlagError extends LockwardenError {
+  readonly wording: (nameOf: FlagNamer) => string;
+
+  constructor(code: ErrorCode, wording: FlagError['wording'], options?: ErrorOptions) {
+    super(
+      code,
+      wording((flag) => flag),
+      options,
+    );
+    this.wording = wording;
+  }
+}
+
+export function invalidFlagError(flag: string, value: string, advice: string): FlagError {
+  return new FlagError(
+    'UsageInvalid',
+    (nameOf) => `${nameOf(flag, value)} does not take \`${value}\`: ${advice}`,
+  );
+}
+
+export function misusedFlagError(flag: string, advice: string): FlagError {
+  return new FlagError('UsageInvalid', (nameOf) => `${nameOf(flag)} cannot be used like this: ${advice}`);
 }
 
 export function exitCodeOf(error: unknown): ExitCode {

@@ -21,7 +21,7 @@ export interface LoopOptions {
 const pauseMaxMs = 86_400_000;
 
 /** The reason for ending a pause. Without one, each `abort()` would build an exception with a stack trace. */
-const woken = 'woken';
+const wakeReason = 'woken';
 
 /**
  * Runs a check again and again, with a back-off after errors. Either call `start` and `stop`, or call `run`, which loops until its signal
@@ -58,13 +58,13 @@ export class Loop {
 
   /** Runs the check at once, or once more if one is under way. It does not shorten a back-off or a `Retry-After`. */
   wake(): void {
-    this.#pause.abort(woken);
+    this.#pause.abort(wakeReason);
   }
 
   /** Loops until the signal aborts. It never rejects: errors go to `onError`. */
   async run(signal: AbortSignal): Promise<void> {
     const { sleep } = this.#options;
-    const endPause = (): void => this.#pause.abort(woken);
+    const endPause = (): void => this.#pause.abort(wakeReason);
     signal.addEventListener('abort', endPause);
     while (!signal.aborted) {
       // INVARIANT: the controller is replaced before the check, so that a `wake` during the check leads to another.

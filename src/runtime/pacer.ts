@@ -5,23 +5,23 @@ interface Pace {
   /** How long a computation may keep an admission request waiting. */
   readonly sliceMs: number;
   /** The computing time after which the work is throttled to a fifth of the process's time. */
-  readonly unhurriedAfterMs: number;
+  readonly throttledAfterMs: number;
 }
 
 /**
  * The pace of background work.
  * LIMIT: a pass over all locks can wait, and an admission request cannot.
  */
-const inBackground: Pace = { sliceMs: 5, unhurriedAfterMs: 1_000 };
+const inBackground: Pace = { sliceMs: 5, throttledAfterMs: 1_000 };
 /**
  * LIMIT: urgent work, such as handling watch events, is never throttled. Yielding takes up to a millisecond, so shorter slices would much
  * reduce the rate of events that a watch can handle.
  */
-export const urgentPace: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
+export const urgentPace: Pace = { sliceMs: 10, throttledAfterMs: Infinity };
 
-/** LIMIT: a pass that rests 19 times as long as it has worked uses a twentieth of the process's time, however often it is asked for. */
+/** LIMIT: a computation that then rests 19 times as long uses a twentieth of the process's time, however often it is asked for. */
 const restFactor = 19;
-/** LIMIT: about how stale the result of a pass can be. */
+/** LIMIT: the longest rest, and so about how stale the result of a repeated computation can be. */
 const restMsMax = 60_000;
 
 /** Measures one long computation, and pauses it after each time slice. The constructor starts the first slice. */
@@ -52,7 +52,7 @@ export class TimeSlicer {
     return this.#earlierSlicesMs + this.#sliceMs;
   }
 
-  /** How long to rest before the pass is repeated. */
+  /** How long to rest before the whole computation is repeated. */
   get restMs(): number {
     return Math.min(restFactor * this.workMs, restMsMax);
   }
@@ -86,8 +86,9 @@ export class TimeSlicer {
 
   /** Ends the slice and yields to the event loop, for longer once the work is throttled. */
   pause(): Promise<void> {
-    const { sliceMs, unhurriedAfterMs } = this.#pace;
-    return this.waitFor(this.#sleep(this.workMs < unhurriedAfterMs ? 0 : 4 * sliceMs, this.#signal));
+    const { sliceMs, throttledAfterMs } = this.#pace;
+    const pauseMs = this.workMs < throttledAfterMs ? 0 : 4 * sliceMs;
+    return this.waitFor(this.#sleep(pauseMs, this.#signal));
   }
 
   /** Ends the slice. The next begins after `waiting`, so the wait does not count as computing time. */

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LockwardenError } from './errors.ts';
 
 interface PollOptions {
-  /** The awaited event, which completes the error `this did not happen within 10 s: `. */
+  /** Names the awaited event for the error on a timeout, which reads `this did not happen within 10 s: WHAT`. */
   readonly what: string;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;

@@ -59,11 +59,13 @@ export async function withCacheLock<T>(
 async function acquire(path: string, { progress, signal }: CacheLockOptions): Promise<void> {
   let previous: Owner | null = null;
   let unchangedMs = 0;
-  while ((await nullOn('EEXIST', writeFile(path, ownText, { flag: 'wx', mode: 0o600 }))) === null) {
+  for (;;) {
+    const created = await nullOn('EEXIST', writeFile(path, ownText, { flag: 'wx', mode: 0o600 }));
+    if (created !== null) return;
     const owner = await nullOn('ENOENT', readOwner(path));
     if (owner === null) continue;
     unchangedMs = isDeepStrictEqual(owner, previous) ? unchangedMs + pollMs : 0;
-    if (!isAlive(owner) || unchangedMs > staleMs) {
+    if (!mayBeAlive(owner) || unchangedMs > staleMs) {
       progress?.(`breaking the lock \`${path}\` that process ${owner.pid} left behind`);
       await nullOn('ENOENT', breakLock(path, owner));
       continue;
@@ -81,7 +83,7 @@ async function readOwner(path: string): Promise<Owner> {
   return { text, pid: Number(pid), host, mtimeMs };
 }
 
-function isAlive(owner: Owner): boolean {
+function mayBeAlive(owner: Owner): boolean {
   // The timeout handles an owner on another host, or one that has not yet written its process ID.
   if (owner.host !== hostname() || !Number.isInteger(owner.pid) || owner.pid <= 0) return true;
   try {

@@ -1,3 +1,4 @@
+/** Runs etcd or kube-apiserver for the embedded control plane, and waits until the process is ready. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { LockwardenError } from '../runtime/errors.ts';

@@ -67,7 +67,7 @@ async function fromAssets(folder: string, options: Options): Promise<ControlPlan
       throw unusable(`names \`${folder}\`, which has no executable \`${name}\`; ${advice}`);
     });
   }
-  const found = await workingBinaries(folder, options).catch((error: unknown) => {
+  const found = await verifyBinaries(folder, options).catch((error: unknown) => {
     throw unusable(`cannot be used: ${messageOf(error)}`);
   });
   const [major, minor = 0] = found.version.split('.').map(Number);
@@ -84,8 +84,8 @@ async function fromCache(root: string, options: Options): Promise<ControlPlaneBi
     const problem = `the embedded control plane runs on Linux and macOS, not on \`${platform}\``;
     throw new LockwardenError('ToolMissing', `${problem}; name a cluster with --kubeconfig`);
   }
-  const folder = (await findCached(root, options)) ?? (await fill(root, options));
-  return workingBinaries(folder, options).catch((error: unknown) => {
+  const folder = (await findCached(root, options)) ?? (await fillCache(root, options));
+  return verifyBinaries(folder, options).catch((error: unknown) => {
     throw new LockwardenError('StorageFailed', `${messageOf(error)}; remove \`${folder}\` and start again`);
   });
 }
@@ -113,7 +113,7 @@ async function findCached(root: string, { needsNewest = false }: Options): Promi
 }
 
 /** Fills the cache from the quickest source that works, and resolves to the entry's folder. */
-async function fill(root: string, options: Options): Promise<string> {
+async function fillCache(root: string, options: Options): Promise<string> {
   const { newest, conda } = entries();
   const from = (entry: Omit<BinaryCacheEntry, 'make'>, make: BinaryCacheEntry['make']): Promise<string> =>
     ensureCacheEntry(root, { ...entry, make }, options);
@@ -122,12 +122,12 @@ async function fill(root: string, options: Options): Promise<string> {
   try {
     return await from(newest, (folder) => download(root, folder, options));
   } catch (error) {
-    moveOn(error, 'no download', condaProgram === null ? building : 'using conda-forge', options);
+    reportFallback(error, 'no download', condaProgram === null ? building : 'using conda-forge', options);
   }
   try {
     if (condaProgram !== null) return await from(conda, (folder) => install(condaProgram, folder, options));
   } catch (error) {
-    moveOn(error, 'nothing from conda-forge', building, options);
+    reportFallback(error, 'nothing from conda-forge', building, options);
   }
   return from(newest, (folder) => build(root, folder, options)).catch((error: unknown) => {
     if (!(error instanceof LockwardenError)) throw error;
@@ -140,7 +140,7 @@ async function fill(root: string, options: Options): Promise<string> {
  * Reports that a source has failed, and which one is next. It throws instead after an abort or a storage error, which would stop the next
  * attempt too.
  */
-function moveOn(error: unknown, result: string, next: string, { signal, progress }: Options): void {
+function reportFallback(error: unknown, result: string, next: string, { signal, progress }: Options): void {
   signal?.throwIfAborted();
   if (error instanceof LockwardenError && error.code === 'StorageFailed') throw error;
   progress?.(`${result}: ${withCauses(error)}; ${next} instead`);
@@ -160,7 +160,7 @@ async function download(root: string, folder: string, options: Options): Promise
   await requireFreeSpace([{ folder: root, bytes: gibibyte / 2 }]);
   const line = `downloading kube-apiserver and etcd (envtest ${pins.envtestVersion})`;
   await withElapsedTime(line, options, () => downloadEnvtest(folder, options));
-  requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, pins.envtestVersion);
+  requireVersion('kube-apiserver', (await verifyBinaries(folder, options)).version, pins.envtestVersion);
   return 'download';
 }
 
@@ -173,7 +173,7 @@ async function install(condaProgram: string, folder: string, options: Options): 
   await withElapsedTime(line, options, () =>
     installFromConda(condaProgram, { packages, programs: binaries, folder }, options),
   );
-  requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, kubernetes);
+  requireVersion('kube-apiserver', (await verifyBinaries(folder, options)).version, kubernetes);
   return 'conda-forge';
 }
 
@@ -198,7 +198,7 @@ async function build(root: string, folder: string, given: Options): Promise<stri
 }
 
 /** Describes the binaries in `folder`. Throws unless both run and print their versions. */
-async function workingBinaries(folder: string, options: Options): Promise<ControlPlaneBinaries> {
+async function verifyBinaries(folder: string, options: Options): Promise<ControlPlaneBinaries> {
   const version = await versionOf(folder, 'kube-apiserver', options);
   await versionOf(folder, 'etcd', options);
   return { kubeApiserver: join(folder, 'kube-apiserver'), etcd: join(folder, 'etcd'), version };

@@ -17,12 +17,11 @@ import { freePorts, loopbackAddress } from './free-port.ts';
 import { formatKubeconfig } from './kubeconfig.ts';
 import { sandboxClusterName } from './names.ts';
 import { removeFolderOnExit } from './parent-watch.ts';
-import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
+import { apiserverFlags, etcdFlags } from './server-flags.ts';
+import { retryOnConflict } from '../kube-client/retry-on-conflict.ts';
 
 export interface ControlPlaneOptions {
   readonly binaries: ControlPlaneBinaries;
-  /** Whether to keep an audit log of writes to Leases, ConfigMaps and Endpoints, with their bodies. */
-  readonly audit?: boolean;
   /** Environment variables for etcd. etcd reads each `ETCD_*` variable as a flag, but only warns of one that it does not know. */
   readonly etcdEnv?: Readonly<Record<string, string>>;
   /** More flags for kube-apiserver, which override the defaults. */
@@ -39,8 +38,6 @@ export interface ControlPlane {
   readonly authority: string;
   /** The version of kube-apiserver, such as `1.36.3`. */
   readonly version: string;
-  /** The path of the audit log, or null if no audit log was requested. */
-  readonly auditLog: string | null;
   /** The flags that kube-apiserver runs with. A test can append overrides to start a second API server on the same etcd. */
   readonly apiserverFlags: readonly string[];
   readonly apiserver: ControlPlaneComponent;
@@ -59,14 +56,9 @@ const probeTimeoutMs = 2_000;
  *
  * @throws LockwardenError `ToolFailed`, with the last lines of the process that failed.
  */
-export async function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await startOnce(options);
-    } catch (error) {
-      if (attempt === attempts || !messageOf(error).includes('address already in use')) throw error;
-    }
-  }
+export function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
+  const isPortTaken = (error: unknown): boolean => messageOf(error).includes('address already in use');
+  return retryOnConflict(() => startOnce(options), isPortTaken, attempts - 1);
 }
 
 async function startOnce(options: ControlPlaneOptions): Promise<ControlPlane> {
@@ -92,7 +84,7 @@ async function startOnce(options: ControlPlaneOptions): Promise<ControlPlane> {
 
 async function configure(
   folder: string,
-  { binaries, audit = false, etcdEnv, apiserverFlags: extraFlags = [] }: ControlPlaneOptions,
+  { binaries, etcdEnv, apiserverFlags: extraFlags = [] }: ControlPlaneOptions,
 ): Promise<Omit<ControlPlane, 'stop'>> {
   const credentials = await createCredentials(folder);
   const { authority, admin } = credentials;
@@ -103,12 +95,7 @@ async function configure(
   const content = formatKubeconfig({ name: sandboxClusterName, server, authority, user: admin });
   await writeFile(kubeconfig, content, { mode: 0o600 });
 
-  const auditPolicy = join(folder, 'audit-policy.yaml');
-  await writeFile(auditPolicy, lockAuditPolicy);
-  const auditLog = audit ? join(folder, 'audit.log') : null;
-  const args = apiserverFlags(folder, server, etcdUrl);
-  if (auditLog !== null) args.push(`--audit-policy-file=${auditPolicy}`, `--audit-log-path=${auditLog}`);
-  args.push(...extraFlags);
+  const args = [...apiserverFlags(folder, server, etcdUrl), ...extraFlags];
 
   const etcd = createComponent({
     name: 'etcd',
@@ -134,7 +121,7 @@ async function configure(
       answersOk(`${server}${objectPath({ ...namespaces, name: 'default' })}`, credentials),
   });
   const { version } = binaries;
-  return { kubeconfig, server, authority, version, auditLog, apiserverFlags: args, etcd, apiserver };
+  return { kubeconfig, server, authority, version, apiserverFlags: args, etcd, apiserver };
 }
 
 function answersOk(url: string, { authority, admin }: ControlPlaneCredentials): Promise<boolean> {

@@ -8,6 +8,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import http from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { extract } from 'tar';
 
 import {
   proxyUrlFromVariable,
@@ -16,7 +17,7 @@ import {
 } from '../kube-client/proxy.ts';
 import { fileDigest } from './cache-entry.ts';
 import { envtestVersion } from './pins.ts';
-import { runCommand, type CommandOptions } from './run-command.ts';
+import type { CommandOptions } from './run-command.ts';
 
 const officialSource = {
   indexUrl: 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml',
@@ -48,21 +49,16 @@ export async function downloadEnvtest(folder: string, options: EnvtestDownloadOp
     const digest = await fileDigest(path, 'sha512');
     if (digest !== published)
       throw new Error(`\`${archive}\` has sha512 \`${digest}\`, but \`${published}\` was published`);
-    const tar = await runCommand('tar', ['-xzf', path, '-C', folder, '--strip-components=2'], options);
-    if (tar.exitCode !== 0) throw new Error(`\`${archive}\` cannot be unpacked: ${tar.lastLines.join(' ')}`);
+    await extract({ file: path, cwd: folder, strip: 2, strict: true, preserveOwner: false });
   } finally {
     await rm(path, { force: true });
   }
 }
 
-/**
- * Makes `fetch` use the proxy in `HTTPS_PROXY`, which it ignores by default. Returns a function that undoes the setting.
- * LIMIT: this does nothing on Node 22, which lacks `http.setGlobalProxyFromEnv`. From 22.21 on, users can set `NODE_USE_ENV_PROXY=1`
- * instead.
- */
+/** Makes `fetch` use the proxy in `HTTPS_PROXY`, which it ignores by default. Returns a function that undoes the setting. */
 function useProxy(env: EnvironmentVariables): (() => void) | undefined {
   const proxy = proxyUrlFromVariable(env, 'HTTPS_PROXY');
-  if (proxy === null || !Object.hasOwn(http, 'setGlobalProxyFromEnv')) return undefined;
+  if (proxy === null) return undefined;
   try {
     return http.setGlobalProxyFromEnv({ HTTPS_PROXY: proxy, NO_PROXY: environmentVariable(env, 'NO_PROXY') });
   } catch {

@@ -1,3 +1,4 @@
+/** Finds free TCP ports for the servers that the demo and the tests start. */
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo } from 'node:net';
 

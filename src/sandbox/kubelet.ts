@@ -64,7 +64,7 @@ export async function* streamPodLog(
   };
   let bytesLeft = Number(query.get('limitBytes') ?? Infinity);
   let linesMax = Number(query.get('tailLines') ?? Infinity);
-  for (; !isClosed(); linesMax = Infinity) {
+  while (!isClosed()) {
     const added = await buffer(createReadStream(file, { start }));
     const whole = added.subarray(0, added.lastIndexOf('\n') + 1);
     start += whole.length;
@@ -74,6 +74,8 @@ export async function* streamPodLog(
     bytesLeft -= chunk.length;
     if (chunk.length > 0) yield chunk;
     if (query.get('follow') !== 'true' || bytesLeft === 0) return;
+    // `tailLines` limits only the lines that were there at the start.
+    linesMax = Infinity;
     await sleep(followEveryMs);
   }
 }

@@ -15,8 +15,8 @@ export const envtestVersion = '1.36.2';
 /** The versions of conda-forge's `kubernetes-server` and `etcd`, which lag behind the releases. */
 export const condaPackageVersions = { kubernetes: '1.34.3', etcd: '3.4.16' } as const;
 
-/** The oldest Go that can build kube-apiserver: the `go` line in the go.mod of k8s.io/kubernetes. */
-export const minimumGoVersion = { major: 1, minor: 26 } as const;
+/** The oldest Go that can build this repository's modules: the `go` line of their go.mod files. */
+export const minimumGoVersion = { major: 1, minor: 27 } as const;
 
 /**
  * The oldest kube-apiserver accepted from `KUBEBUILDER_ASSETS`.

@@ -1,6 +1,4 @@
 /** The flags of the embedded etcd and kube-apiserver. `folder` holds the control plane's certificates and keys. */
-import { lockResourcesByGroup } from '../core/names/kind-names.ts';
-import { lockKinds } from '../core/lock.ts';
 import { loopbackAddress } from './free-port.ts';
 
 /** The flags for an etcd with a single member, which accepts only clients with a certificate from the control plane's CA. */
@@ -54,14 +52,3 @@ export function apiserverFlags(folder: string, url: string, etcdUrl: string): st
     '--enable-admission-plugins=ValidatingAdmissionWebhook',
   ];
 }
-
-/** An audit policy that logs writes to Leases, ConfigMaps and Endpoints with their bodies, and nothing else. */
-export const lockAuditPolicy = `apiVersion: audit.k8s.io/v1
-kind: Policy
-omitStages: [RequestReceived]
-rules:
-  - level: RequestResponse
-    verbs: [create, update, patch, delete, deletecollection]
-    resources: ${JSON.stringify(lockResourcesByGroup(lockKinds))}
-  - level: None
-`;

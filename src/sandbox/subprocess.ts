@@ -27,10 +27,6 @@ export class Subprocess {
     });
   }
 
-  get pid(): number {
-    return this.child.pid ?? 0;
-  }
-
   get hasEnded(): boolean {
     return this.#hasEnded;
   }

@@ -1,4 +1,4 @@
-/** Keeps the errors of features away from the replica. Each is caught, counted and logged here, and `status` names the feature. */
+/** Keeps the errors of features, the optional plug-ins, away from the replica. Each is caught, counted and logged here. */
 import { LockwardenError, messageOf } from '../runtime/errors.ts';
 import { repeatUntilAborted } from '../runtime/ports.ts';
 import type { FailureListener, Guard, Hooks, Parts, Replica } from './feature.ts';
@@ -7,11 +7,11 @@ import { featureFailedLogMessage } from './log/record.ts';
 import { keepConditions, type NextStatus } from './policies/policy-status.ts';
 import type { PickDependencies } from './replica/context.ts';
 
-/** LIMIT: a listener may fail on each renewal, so one report stands for all its errors in this time. */
-const quietMs = 60_000;
+/** LIMIT: a listener may fail on each renewal, so a feature's errors are reported only once in this time. */
+const reportGapMs = 60_000;
 /** LIMIT: a listener hears of a write some seconds after it was made. */
 const lagMs = 10_000;
-/** LIMIT: long enough for an alert, and for somebody to run `status`. */
+/** LIMIT: for this long, `lockwarden status` names a feature that has failed. That is long enough for an alert, and for a look. */
 const listedMs = 600_000;
 
 class FeatureFailures {
@@ -41,11 +41,11 @@ class FeatureFailures {
     const { clock, failures, logger, nowMs } = this.#options;
     const at = clock.monotonicMs();
     const atMs = Math.floor(nowMs());
-    if (at - (this.#reportedAt.get(feature) ?? -Infinity) < quietMs) return;
+    if (at - (this.#reportedAt.get(feature) ?? -Infinity) < reportGapMs) return;
     this.#reportedAt.set(feature, at);
     const names = [...this.#reportedAt].flatMap(([name, last]) => (at - last < listedMs ? name : []));
     failures.failed('Features', `${names.join(', ')} failed, last with: ${messageOf(error)}`, '', listedMs);
-    const period = { fromMs: atMs - lagMs, toMs: atMs + quietMs };
+    const period = { fromMs: atMs - lagMs, toMs: atMs + reportGapMs };
     const since = new Date(period.fromMs).toISOString();
     const until = new Date(period.toMs).toISOString();
     logger.error({ feature, since, until, err: error }, featureFailedLogMessage);
@@ -56,7 +56,7 @@ class FeatureFailures {
 /** Wraps the replica for features, so that what they throw is caught and reported. Features get the replica only through this function. */
 export function guardReplica(replica: Parts & Hooks): Replica {
   const failures = new FeatureFailures(replica.context);
-  const named = (feature: string): Replica => {
+  const replicaFor = (feature: string): Replica => {
     const guard = createGuard((error) => failures.failed(feature, error));
     return {
       ...replica,
@@ -66,11 +66,11 @@ export function guardReplica(replica: Parts & Hooks): Replica {
       onFeatureFailure: (listener) => void failures.listeners.push(guard(listener)),
       named: (name) => {
         replica.context.metrics.featureErrors.inc({ feature: name }, 0);
-        return named(name);
+        return replicaFor(name);
       },
     };
   };
-  return named('unnamed');
+  return replicaFor('unnamed');
 }
 
 function createGuard(onError: (error: unknown) => void): Guard {
@@ -94,7 +94,11 @@ function createGuard(onError: (error: unknown) => void): Guard {
  * Wraps each hook, so that the callbacks of a feature cannot throw into the replica.
  * INVARIANT: it never spreads `hooks`, so a new hook does not compile until it is guarded here.
  */
-function guardHooks(hooks: Hooks, guard: Guard, onEnd: (error: unknown, signal: AbortSignal) => void): Hooks {
+function guardHooks(
+  hooks: Hooks,
+  guard: Guard,
+  onCrash: (error: unknown, signal: AbortSignal) => void,
+): Hooks {
   return {
     add: (group, component) => {
       const start = async (stopping: AbortSignal): Promise<void> => {
@@ -103,7 +107,7 @@ function guardHooks(hooks: Hooks, guard: Guard, onEnd: (error: unknown, signal: 
         } catch (error) {
           // A mistake of the administrator, such as a port in use, must still stop the rollout.
           if (error instanceof LockwardenError) throw error;
-          onEnd(error, stopping);
+          onCrash(error, stopping);
         }
       };
       // `ReplicaComponents` catches and logs the errors of `stop`.
@@ -113,11 +117,11 @@ function guardHooks(hooks: Hooks, guard: Guard, onEnd: (error: unknown, signal: 
     lead: (task) => {
       hooks.lead({
         run: (term) => {
-          const guardTerm = createGuard((error) => onEnd(error, term.signal));
+          const guardTerm = createGuard((error) => onCrash(error, term.signal));
           const run = guardTerm(async () => task.run(term));
           return run();
         },
-        wake: guard(() => task.wake()),
+        wake: guard(() => task.wake?.()),
       });
       return task;
     },

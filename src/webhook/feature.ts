@@ -1,5 +1,6 @@
 /**
- * What a feature gets from a replica. `features/all.ts` calls each feature's `plug-in.ts` before the replica starts.
+ * What a feature, an optional plug-in such as fences, gets from a replica. `commands/serve/features.ts` calls each feature's
+ * `replica/plug-in.ts` before the replica starts.
  *
  * INVARIANT: no hook can change the verdict on a lock. Listeners hear of a decision after it has been answered.
  * `feature-guard.ts` catches what a feature throws.
@@ -55,7 +56,6 @@ export interface Hooks extends Pick<ReplicaComponents, 'add' | 'lead'> {
   serveTls(listener: ReloadableTlsServer): void;
   /** Supplies the check of each policy or LockFence that is written. */
   reviewDeclarations(review: DeclarationReviewer): void;
-  /** Supplies the conditions for the statuses of policies. */
   describePolicies(conditions: PolicyConditions): void;
 }
 

@@ -68,7 +68,7 @@ function addWatches(context: ReplicaDependencies, { add }: ReplicaComponents) {
     const { bounds } = serverTime;
     if (bounds !== null) metrics.serverClockWidthSeconds.set((bounds.max - bounds.min) / 1000);
   });
-  const pulse = periodicTask(pauseCheckMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
+  const pauses = periodicTask(pauseCheckMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
   const events = createEventRecorder({ ...common, config, metrics, nowMs });
   const lockEvents = createEventRecorder({ ...common, config, metrics, nowMs });
   const locks = new LockWatches({ ...common, config, metrics, failures, memories, sync, readiness });
@@ -78,7 +78,7 @@ function addWatches(context: ReplicaDependencies, { add }: ReplicaComponents) {
   const holders = new HolderPodResolver({ ...common, memories, sync, ownNamespace });
   const podAccess = createPodAccessCheck({ client, logger, sleep, failures });
   const tested = new TestedLocks({ config, nowMs, store: policies.store });
-  for (const each of [sync, sweep, pulse, events, lockEvents, locks, policies, facts, holders, podAccess])
+  for (const each of [sync, sweep, pauses, events, lockEvents, locks, policies, facts, holders, podAccess])
     add('background', each);
   return { events, lockEvents, locks, policies, store: policies.store, holders, tested };
 }
@@ -137,7 +137,7 @@ function addCallKey(
   const callKey = new CallKey();
   const webhookWatch = add('background', new WebhookWatch({ client, clock, logger, sleep }));
   sync.addOptional(webhookListName);
-  webhookWatch.on('change', () => {
+  webhookWatch.events.on('change', () => {
     callKey.see(webhookWatch.configuration);
     sync.listed(webhookListName);
   });
@@ -158,7 +158,7 @@ function addPorts(
   const { client, clock, logger, sleep, config, metrics, failures, memories } = context;
   const { controls, identity, isStandalone, load, readiness, serverTime } = context;
   const common = { client, clock, logger, sleep };
-  const reviewers: DeclarationReviewer[] = [];
+  let featureReviewer: DeclarationReviewer | undefined;
   const health = platform.createHealthServer(readiness, metrics.registry);
   const webhook = createWebhookServer(
     { ...common, config, metrics, failures, memories, controls, identity, load, readiness },
@@ -169,13 +169,13 @@ function addPorts(
       callKey,
       catchUp,
       createListener: platform.createWebhookListener,
-      review: (request) => reviewers[0]?.(request) ?? noObjections,
+      review: (request) => featureReviewer?.(request) ?? noObjections,
     },
   );
   const listen = async (): Promise<void> => {
     const healthPort = await health.listen(config.healthPort, config.bindAddress);
     logger.info({ healthPort, leasesOnly: config.leasesOnly }, processStartLogMessage);
-    // No line may come before that one, or the log would look rotated.
+    // That line marks the start of a process. If another came first, commands would think that the log was rotated.
     for (const { variable, nearest } of config.unknownVariables)
       logger.warn({ variable, nearest }, 'unknown variable ignored');
     identity.port = await webhook.listen(config.port, config.bindAddress);
@@ -185,7 +185,7 @@ function addPorts(
     connectAtStartup({ ...common, config, identity, isStandalone, readiness, serverTime }, stopping);
   add('ports', { start: listen, stop: () => health.close() });
   add('client', { start: connect, stop: () => client.close() });
-  return { webhook, reviewDeclarations: (review: DeclarationReviewer) => void reviewers.push(review) };
+  return { webhook, reviewDeclarations: (review: DeclarationReviewer) => void (featureReviewer ??= review) };
 }
 
 /** Adds the parts by which the replicas work together: their election, their list and their certificates. */
@@ -223,7 +223,7 @@ function addPeers(
   return { leadership, roster, certificates, serveTls };
 }
 
-/** Adds the webhook's configuration and the heartbeat, which make API servers call the webhook, or do without it. */
+/** Adds the webhook configuration, which makes API servers call the webhook, and the heartbeat, which tells them that calls work. */
 function addRegistration(
   context: ReplicaDependencies,
   { lead }: ReplicaComponents,
@@ -236,9 +236,9 @@ function addRegistration(
   const heartbeat = config.standIn
     ? new HeartbeatRenewer({ ...common, config, metrics, memories, controls, serverTime })
     : null;
-  webhookWatch.on('change', () => certificates.observe(webhookWatch.configuration));
-  const theftSources: CertainTheftSource[] = [];
-  const certainThefts = () => theftSources[0]?.() ?? null;
+  webhookWatch.events.on('change', () => certificates.observe(webhookWatch.configuration));
+  let theftSource: CertainTheftSource | undefined;
+  const certainThefts = () => theftSource?.() ?? null;
   const keyToWrite = (): string | null => {
     const listed = [...roster.living(), ...roster.unheard()];
     return mayWriteKey(listed, webhookWatch.configuration) ? callKey.toWrite() : null;
@@ -259,7 +259,7 @@ function addRegistration(
     heartbeat,
     desired: new DesiredWebhook({ clock, config, identity, store, certainThefts, callKey: keyToWrite }),
   });
-  const failClosedFor: Replica['failClosedFor'] = (source) => void theftSources.push(source);
+  const failClosedFor: Replica['failClosedFor'] = (source) => void (theftSource ??= source);
   return { heartbeat, webhookWatch, webhookWriter: lead(webhookWriter), failClosedFor };
 }
 
@@ -273,7 +273,7 @@ function addWebhookCopy(
   if (context.isStandalone) return;
   let data: ReturnType<typeof webhookCopyOf> | null = null;
   const copy = lead(new LeaderConfigMap(context, { name: webhookCopyConfigMapName, data: () => data }));
-  webhookWatch.on('change', () => {
+  webhookWatch.events.on('change', () => {
     const { configuration } = webhookWatch;
     data = configuration && webhookCopyOf(configuration);
     copy.wake();
@@ -291,14 +291,14 @@ function addService(
 ): Pick<Replica, 'onUnregister'> {
   const common = { logger, sleep, config, isStandalone };
   const removals: ((hurry: AbortSignal) => Promise<void>)[] = [];
-  let started: HeartbeatRenewer | null = null;
+  let startedHeartbeat: HeartbeatRenewer | null = null;
   const stop = (hurry: AbortSignal) =>
     leaveService(
-      { ...common, leadership, roster, webhookWriter, removals, webhook, heartbeat: started },
+      { ...common, leadership, roster, webhookWriter, removals, webhook, heartbeat: startedHeartbeat },
       hurry,
     );
   const startHeartbeat = (): void => {
-    started = heartbeat;
+    startedHeartbeat = heartbeat;
     heartbeat?.start();
   };
   add('service', { start: startHeartbeat });
@@ -306,7 +306,7 @@ function addService(
   return { onUnregister: (remove) => void removals.push(remove) };
 }
 
-/** Adds the canary, the statuses of policies, and the two ways in which an administrator disables lockwarden. */
+/** Adds the probes that test whether the webhook is called, the statuses of policies, and the two ways to disable lockwarden. */
 function addChecks(
   context: ReplicaDependencies,
   { add }: ReplicaComponents,
@@ -328,7 +328,6 @@ function addChecks(
     readiness,
     serverTime,
     sync,
-    webhookWatch,
     webhookWriter,
     heartbeat,
   });
@@ -386,16 +385,16 @@ export class Server<Features = unknown> {
     } = options;
     const client = platform.createClient();
     const load = platform.createLoad?.(clock);
-    const plain = createReplicaDependencies(config, { client, clock, logger, metrics }, platform.sleep, load);
-    const context = { ...plain, client: plain.failures.observe(client) };
+    const base = createReplicaDependencies(config, { client, clock, logger, metrics }, platform.sleep, load);
+    const context = { ...base, client: base.failures.observe(client) };
     const components = this.#components;
     const watches = addWatches(context, components);
     const { reporter, ...reports } = addReports(context, components, watches);
-    const known = { ...watches, ...addCallKey(context, components, reporter) };
-    const { webhook, reviewDeclarations } = addPorts(context, components, platform, known, reporter);
+    const watchesAndKey = { ...watches, ...addCallKey(context, components, reporter) };
+    const { webhook, reviewDeclarations } = addPorts(context, components, platform, watchesAndKey, reporter);
     const peers = addPeers(context, components, platform, watches, webhook);
-    const registration = addRegistration(context, components, known, peers);
-    addWebhookCopy(context, components, known, peers);
+    const registration = addRegistration(context, components, watchesAndKey, peers);
+    addWebhookCopy(context, components, watchesAndKey, peers);
     const service = addService(context, components, peers, registration, webhook);
     const checks = addChecks(context, components, watches, peers, registration);
     const { add, lead } = components;

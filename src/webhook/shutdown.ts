@@ -1,9 +1,13 @@
-/** Takes a replica out of service: it answers the remaining calls and gives up the leadership. The last replica also wakes the stand-in. */
+/**
+ * Takes a replica out of service: it answers the remaining calls and gives up the leadership. The last replica also releases the heartbeat
+ * Lease. That wakes the stand-in, the admission policy that rejects thefts while lockwarden is down.
+ */
 import { abortAfter, untilAborted } from '../runtime/ports.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { HttpsListener } from './https/https.ts';
 import type { PickDependencies } from './replica/context.ts';
-import { addressAdvice } from '../text/print/advice.ts';
+import { deleteWebhookStep } from '../core/step.ts';
+import { formatStep } from '../text/print/advice.ts';
 
 type Shared = PickDependencies<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
 
@@ -34,10 +38,10 @@ const hurryMs = 1_000;
  */
 const lastWritesShare = 0.05;
 /**
- * LIMIT: also covers announcing the shutdown. It is shorter than the time for which a replica keeps answering after SIGTERM. One call takes
- * at most two seconds.
+ * LIMIT: the time for announcing the shutdown and releasing the heartbeat. It is shorter than the time for which a replica keeps answering
+ * after SIGTERM. One call takes at most two seconds.
  */
-const wakeStandInTimeoutMs = 1_000;
+const announceTimeoutMs = 1_000;
 
 /**
  * Resolves when the shutdown must stop waiting for components. `hurry` aborts at a second signal; for a standalone process, only that
@@ -84,7 +88,7 @@ function drain({ config, isStandalone, webhook }: ShutdownOptions): Promise<void
 async function announce(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { heartbeat, isStandalone, roster, sleep } = options;
   if (heartbeat === null && isStandalone) return;
-  const signal = abortAfter(wakeStandInTimeoutMs, sleep, hurry);
+  const signal = abortAfter(announceTimeoutMs, sleep, hurry);
   await heartbeat?.stop();
   const isLast = await roster.leave(signal);
   if (isLast) await heartbeat?.release(signal);
@@ -93,7 +97,7 @@ async function announce(options: ShutdownOptions, hurry: AbortSignal): Promise<v
 async function unregister(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { logger, webhookWriter, removals } = options;
   await webhookWriter.remove(hurry).catch((error: unknown) => {
-    const remedy = addressAdvice('kubectl delete validatingwebhookconfiguration lockwarden');
+    const remedy = formatStep(deleteWebhookStep, 'user');
     logger.error({ reason: messageOf(error), remedy }, 'webhook configuration not removed');
   });
   for (const remove of removals) await remove(hurry);

@@ -15,17 +15,18 @@ import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from
 
 /**
  * LIMIT: `suspend` and `resume` must take effect within three seconds, but a hanging watch is noticed only after minutes. So the
- * RoleBinding is also polled, unless a probe has just shown that there is no suspension. Readiness does not depend on the poll, or an API
- * server outage would make all replicas unready.
+ * RoleBinding is also polled, unless a probe (`canary/prober.ts`) has just shown that there is no suspension. Readiness does not depend on
+ * the poll, or an API server outage would make all replicas unready.
  */
 const pollMs = 2_000;
+/** LIMIT: a probe's answer counts until the next one is due, with a margin for the request, and for less than those three seconds. */
 const probeValidMs = probeRoundIntervalMs + 120;
 /**
  * LIMIT: the RoleBinding is read this often whatever probes show, because they rely on the cluster's authorizer, which may ignore
  * RoleBindings.
  */
 const readGapMaxMs = 60_000;
-/** LIMIT: a replica with the RBAC rules of an earlier release should not fill the audit log with denials. */
+/** LIMIT: a replica that may not read the RoleBinding should not fill the audit log with denials. */
 const forbiddenMs = 60_000;
 
 interface Options extends PickDependencies<
@@ -49,7 +50,7 @@ export class SuspensionWatch {
       ...options,
       what: `rolebinding/${suspensionName}`,
       onChange: () => this.#changed(),
-      // A replica with the RBAC rules of an earlier release cannot be suspended, but must go on protecting locks.
+      // A replica that may not read the RoleBinding cannot be suspended, but must go on protecting locks.
       onLost: (_reason, _retryInMs, kind) => {
         if (kind === 'forbidden' || kind === 'not-found') sync.listed('Suspension');
       },
@@ -105,7 +106,7 @@ export class SuspensionWatch {
   async #check(signal: AbortSignal): Promise<number> {
     const { controls, clock } = this.#options;
     const now = clock.monotonicMs();
-    const dueAt = Math.min(controls.unsuspendedAt + probeValidMs, this.#readAt + readGapMaxMs);
+    const dueAt = Math.min(controls.seenNotSuspendedAt + probeValidMs, this.#readAt + readGapMaxMs);
     if (controls.suspension === null && now < dueAt) return dueAt - now;
     this.#readAt = now;
     try {
@@ -125,9 +126,9 @@ export class SuspensionWatch {
     // The preconditions keep a suspension that somebody has just extended.
     const { uid = '', resourceVersion = '' } = this.#observed.object?.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
-    await remove(client, suspensionPlace(config.namespace), { body, signal })
-      .catch(nullOnErrorKind('not-found'))
-      .catch(nullOnErrorKind('conflict'));
+    await remove(client, suspensionPlace(config.namespace), { body, signal }).catch(
+      nullOnErrorKind('not-found', 'conflict'),
+    );
     return pollMs;
   }
 }

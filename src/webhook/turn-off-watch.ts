@@ -1,6 +1,6 @@
 /**
- * Notices that an administrator has turned lockwarden off by deleting its webhook configuration. Otherwise the failing probes would look
- * like an outage, and wake the stand-in.
+ * Notices that an administrator has turned lockwarden off by deleting its webhook configuration, and then keeps the heartbeat Lease
+ * renewed. Otherwise it would expire as in an outage, and the stand-in, an admission policy, would begin to reject thefts.
  */
 import { Loop } from '../runtime/loop.ts';
 import { messageOf } from '../runtime/errors.ts';

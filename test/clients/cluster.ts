@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 
 import { ensureControlPlaneBinaries } from '../../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane } from '../../src/sandbox/control-plane.ts';
+import { startControlPlane } from '../support/audited-plane.ts';
 import { objectAt, parseJson, textAt } from '../../src/core/locks/json.ts';
 import { releaseFieldManager } from '../../src/core/locks/write.ts';
 import { objectsIn } from '../../tools/render.ts';

@@ -45,7 +45,8 @@ async function buildJava(name: string): Promise<Program> {
   const classes = join(results, name);
   const list = join(classes, 'class-path');
   await mkdir(classes, { recursive: true });
-  await run('mvn', '-B', '-f', `java/${name}`, 'dependency:build-classpath', `-Dmdep.outputFile=${list}`);
+  const goals = ['validate', 'dependency:build-classpath'];
+  await run('mvn', '-B', '-f', `java/${name}`, ...goals, `-Dmdep.outputFile=${list}`);
   const classPath = `${classes}${delimiter}${await readFile(list, 'utf8')}`;
   const files = [`java/${name}/Candidate.java`, 'java/Events.java', 'java/Flags.java'];
   await run('javac', '-proc:none', '-cp', classPath, '-d', classes, ...files);
@@ -53,9 +54,11 @@ async function buildJava(name: string): Promise<Program> {
 }
 
 async function buildPython(): Promise<Program> {
-  const environment = join(results, 'python');
+  const version = await readFile(join(sources, 'python/.python-version'), 'utf8');
+  const python = `python${version.trim()}`;
+  const environment = join(results, python);
   const binary = join(environment, 'bin/python');
-  await run('python3', '-m', 'venv', environment);
+  await run(python, '-m', 'venv', environment);
   await run(binary, '-m', 'pip', 'install', '--requirement', 'python/requirements.txt');
   return { binary, command: [join(sources, 'python/candidate.py')] };
 }

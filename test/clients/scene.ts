@@ -20,7 +20,7 @@ export interface Scene {
   readonly team: TestNamespace;
   /** The team's namespace, for an administrator. */
   readonly locks: Namespace;
-  /** The objects of the lock. A dual lock's Lease comes first: client-go renews it last, and docs/emergency.md releases it first. */
+  /** The objects of the lock. A dual lock's Lease comes first: client-go renews it last, and docs/reference/recovery.md releases it first. */
   readonly resources: readonly [Plural, ...Plural[]];
   readonly election: Election;
 }

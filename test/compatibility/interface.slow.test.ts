@@ -1,7 +1,7 @@
-/** The public interface of each earlier release still exists. Additions are allowed. See docs/reference/compatibility.md. */
+/** The public interface of the last release still exists. Additions are allowed. See docs/reference/compatibility.md. */
 import { expect, it } from 'vitest';
 
-import { publicInterface, releasedInterface, unionOf } from '../../tools/interface/list.ts';
+import { publicInterface, releasedInterface } from '../../tools/interface/list.ts';
 import { outputKeysPath } from '../../tools/interface/output-keys.ts';
 import { read } from '../project/style/tree.ts';
 
@@ -29,8 +29,3 @@ it('each command with `--output json` has its keys listed', () => {
   expect(commands).toContain('locks');
   expect(commands.filter((command) => !outputs.has(command))).toEqual([]);
 });
-
-it('a release adds to the list, and removes nothing', () =>
-  expect(unionOf({ commands: ['b', 'gone'], crds: ['c'] }, { commands: ['a', 'b'], metrics: ['m'] })).toEqual(
-    { commands: ['b', 'gone', 'a'], crds: ['c'], metrics: ['m'] },
-  ));

@@ -1,4 +1,4 @@
-/** Objects that earlier releases stored are still read correctly. test/fixtures/stored/record.ts recorded them. */
+/** Each stored format is read correctly. The scripts in test/fixtures/stored have recorded it from a release. */
 import { basename } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 
@@ -7,18 +7,18 @@ import { describe, expect, it } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { trustAnchorsOf } from '../../src/certificates/verify.ts';
-import { foldersOf } from '../../src/commands/install/components.ts';
 import { defaultsKey } from '../../src/commands/install/editable.ts';
 import { mergeEdits } from '../../src/commands/install/edits.ts';
 import { holdsPart, programLabels } from '../../src/commands/install/program.ts';
 import { parsedAnnotationOf, recordIn } from '../../src/commands/install/record.ts';
 import { keptSource } from '../../src/commands/install/source.ts';
+import { declaredComponentsIn } from '../../src/inspect/cluster/snapshot/declared-components.ts';
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
 import {
   incidentAnnotation,
   leaderLostLogMessage,
   parseLossWithFacts,
-} from '../../src/features/diagnosis/incident-record.ts';
+} from '../../src/diagnosis/incidents/incident-record.ts';
 import { leaseRecordFromSpec } from '../../src/election/record.ts';
 import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { parseFence } from '../../src/features/fences/parse.ts';
@@ -39,6 +39,8 @@ import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { readReplicaReports } from '../../src/webhook/replica/presence.ts';
 import { parseSummary } from '../../src/features/summary/summary.ts';
 import { readTestMarks, testMarkKey } from '../../src/webhook/policies/test-marks.ts';
+import { parseLogLine } from '../../src/inspect/logs/entry.ts';
+import { notedGaps } from '../../src/features/summary/notes.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 
@@ -51,7 +53,7 @@ function storedText(secret: JsonObject, key: string): string {
   return Buffer.from(textAt(objectAt(secret, 'data'), key), 'base64').toString('utf8');
 }
 
-describe.each(releases)('objects stored by $name', ({ name: release, format }) => {
+describe.each(releases)('format $format, as $name has stored it', ({ name: release, format }) => {
   const objects = new Map(
     files(`test/fixtures/stored/${release}/*.json`).map((path) => [
       basename(path, '.json'),
@@ -64,6 +66,12 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     return found;
   };
   const secret = object('Secret-lockwarden-certs');
+  const factLines = [...objects.values()]
+    .flatMap((stored) => textAt(stored, 'data', 'facts').split('\n'))
+    .filter((line) => line !== '')
+    .map(parseFactLine);
+  const factsOf = (lock: string) =>
+    factLines.filter((each) => each !== 'broken').find((each) => each.lock.name === lock)?.facts;
 
   it.each([
     ['outside a rotation', '', { next: false, retired: 0 }],
@@ -94,20 +102,34 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   });
 
   it('the shared facts', () => {
-    const lines = [...objects]
-      .filter(([name]) => name.startsWith('ConfigMap-lockwarden-facts-'))
-      .flatMap(([, stored]) => textAt(objectAt(stored, 'data'), 'facts').split('\n'))
-      .filter((line) => line.startsWith('lease/team-'))
-      .map(parseFactLine);
-    const factsOf = (lock: string) => {
-      const line = lines.find((each) => typeof each === 'object' && each.lock.name === lock);
-      return typeof line === 'object' ? line.facts : null;
-    };
+    expect(factLines).not.toContain('broken');
     expect(factsOf('orders-main')?.holderPodFacts.at(-1)).toMatchObject({
       holder: 'orders-2',
       pod: { name: 'orders-2' },
     });
     expect(factsOf('orders-gone')?.deleted).toMatchObject({ holder: 'orders-1', attribution: 'other' });
+  });
+
+  it('the log, with a theft under each enforcement, and a lease that is too long', () => {
+    const lines = read(`test/fixtures/stored/${release}/replica.log`).trimEnd().split('\n');
+    const records = lines.flatMap((line) => parseLogLine(line));
+    const violations = records.flatMap((each) =>
+      typeof each === 'object' && each.kind === 'rejection' ? each.record : [],
+    );
+    const theft = {
+      reason: 'PrematureTakeover',
+      holder: 'orders-1',
+      wouldBeHolder: 'orders-2',
+      pod: 'orders-2',
+    };
+    expect(records).not.toContain('incomplete');
+    expect(records).not.toContain('foreign');
+    expect(violations.toSorted((a, b) => a.name.localeCompare(b.name))).toMatchObject([
+      { ...theft, name: 'audited', enforcement: 'Audit' },
+      { reason: 'LeaseDurationOutOfBounds', name: 'bounded', enforcement: 'Deny' },
+      { ...theft, name: 'orders', enforcement: 'Deny', leaseDurationMs: 600_000 },
+      { ...theft, name: 'warned', enforcement: 'Warn' },
+    ]);
   });
 
   it.each(['Lease-lockwarden', 'Lease-lockwarden-guard'])('%s', (name) => {
@@ -128,6 +150,13 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   });
 
   if (format < 2) return;
+
+  it('a fact with a resource version of 19 digits, in layout 2', () => {
+    const [fact] = factsOf('long')?.holderPodFacts ?? [];
+    expect(fact).toMatchObject({ holder: 'orders-1', pod: { name: 'orders-1' } });
+    expect(textAt(object('ConfigMap-of-facts-long'), 'data', 'facts')).toContain(`[2,[["${fact?.version}",`);
+    expect(fact?.version).toBeGreaterThan(Number.MAX_SAFE_INTEGER);
+  });
 
   it('the LockFence, whose admission policies keep their names', () => {
     const { apiVersion, kind, metadata, spec } = object('LockFence-orders');
@@ -155,8 +184,6 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(defaultEnforcementOf(labels)).toBe('Warn');
   });
 
-  if (format < 3) return;
-
   it('the suspension, whose binding grants what the webhook entries ask for', () => {
     const binding = object('RoleBinding-lockwarden-suspended');
     const suspension = readSuspension(binding);
@@ -174,11 +201,16 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(object('log-incident')['msg']).toBe(leaderLostLogMessage);
     expect(parseLossWithFacts(JSON.parse(observed))).toMatchObject({
       loss: { holder: 'billing-1', ending: 'expired', leaseMs: 4_000, next: { holder: 'billing-2' } },
-      facts: [...(format < 4 ? [] : [{ kind: 'meanwhile' }]), { kind: 'served' }],
+      facts: [...(format < 3 ? [] : [{ kind: 'meanwhile' }]), { kind: 'served' }],
     });
   });
 
-  if (format < 4) return;
+  if (format < 3) return;
+
+  it('a pod that was only found by its name', () =>
+    expect(factsOf('found')?.holderPodFacts).toMatchObject([
+      { uid: expect.stringMatching(/^[\da-f-]{36}$/) as string, pod: { name: 'orders-1', isFound: true } },
+    ]));
 
   it('the summary, with its theft, its incident and the time that was watched', () => {
     const summary = parseSummary(object('ConfigMap-lockwarden-summary'));
@@ -195,7 +227,21 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     });
   });
 
-  if (format < 5) return;
+  if (format < 4) return;
+
+  it('a suspicion about who deleted a lock, whose lease keeps its length', () =>
+    expect(factsOf('suspected')?.deleted).toMatchObject({
+      attribution: 'suspected',
+      leaseDurationMs: 600_000,
+    }));
+
+  it('a packed note, whose gaps keep their lengths', () => {
+    const notes = parseSummary(object('ConfigMap-lockwarden-summary-packed'))?.dropped ?? [];
+    const packed = notes.filter(({ partsMs }) => partsMs !== undefined);
+    const gaps = notedGaps(packed, 'violations', null);
+    expect(gaps.length).toBeGreaterThan(packed.length);
+    for (const { cause, fromMs, toMs } of gaps) expect([cause, toMs - fromMs]).toEqual(['Bypassed', 10_000]);
+  });
 
   it('a bypass, in its ConfigMap and in its Event', () => {
     const stored = object('ConfigMap-lockwarden-bypasses');
@@ -204,8 +250,6 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(recentBypasses(stored, recordedAtMs(stored))).toMatchObject([theft]);
     expect(parseBypass(JSON.parse(annotation))).toMatchObject(theft);
   });
-
-  if (format < 6) return;
 
   it('a failing task, in the list of replicas', () => {
     const replicas = readReplicaReports(object('ConfigMap-lockwarden-replicas-failing'));
@@ -216,29 +260,22 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(failure?.reason).toContain('changes are frozen');
   });
 
-  if (format < 7) return;
-
   it('the CAs that each replica needs, in the list of replicas', () => {
     const needed = splitBundle(storedText(secret, 'ca.crt')).map(({ fingerprint }) => fingerprint);
     const replicas = readReplicaReports(object('ConfigMap-lockwarden-replicas'));
     expect(replicas.map(({ needs }) => needs)).toEqual([needed, needed]);
   });
 
-  if (format < 8) return;
-
-  const testNamespace = format < 9 ? null : textAt(object('Namespace-of-test'), 'metadata', 'name');
+  const testNamespace = textAt(object('Namespace-of-test'), 'metadata', 'name');
 
   it('the mark of a lock that a test uses', () => {
     const stored = object('Namespace-lockwarden-system-testing');
     const marks = readTestMarks(objectAt(stored, 'metadata', 'labels') as Labels);
-    const key = testMarkKey({ kind: 'Lease', namespace: testNamespace ?? 'kube-system', name: 'tested' });
-    const ofNamespace = testNamespace === null ? [] : [testMarkPrefix + testNamespace];
-    expect(new Set(marks.keys())).toEqual(new Set([key, ...ofNamespace]));
+    const key = testMarkKey({ kind: 'Lease', namespace: testNamespace, name: 'tested' });
+    expect(new Set(marks.keys())).toEqual(new Set([key, testMarkPrefix + testNamespace]));
     expect(marks.get(key)).toBeGreaterThan(recordedAtMs(stored));
     expect(marks.get(key)).toBeLessThan(recordedAtMs(stored) + 900_000);
   });
-
-  if (testNamespace === null) return;
 
   it('the namespace of a test, in which only the policy of that test applies', () => {
     const labelsOf = (name: string) => objectAt(object(name), 'metadata', 'labels') as Labels;
@@ -253,8 +290,6 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(store.policiesFor(testNamespace).map((each) => each.ref)).toEqual([ref]);
   });
 
-  if (format < 10) return;
-
   it('a Secret with a part of the program, which has the labels by which unused ones are found', () => {
     const stored = object('Secret-of-program');
     const key = textAt(stored, 'metadata', 'name');
@@ -268,14 +303,14 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(keptSource(object('Deployment-lockwarden'), shipped)).toEqual({ kind: 'program', image: null });
   });
 
-  if (format < 11) return;
-
-  it('the installer’s record of its choices', () =>
-    expect(recordIn(object('ClusterRoleBinding-lockwarden'), 'lockwarden-system')).toMatchObject({
-      components: foldersOf(['audit-only', 'fences', 'ha']),
+  it('the installer’s record of its choices', () => {
+    const binding = object('ClusterRoleBinding-lockwarden');
+    expect(declaredComponentsIn(binding, 'lockwarden-system')).toEqual(['fences', 'ha']);
+    expect(recordIn(binding, 'lockwarden-system')).toMatchObject({
       source: { kind: 'program', image: null },
       pullSecrets: [],
-    }));
+    });
+  });
 
   it.each([
     ['Deployment', { replicas: 7 }, 'spec.replicas'],
@@ -287,7 +322,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(mergeEdits({ former, live, wanted: former }).edits).toMatchObject([{ path }]);
   });
 
-  if (format < 14) return;
+  if (format < 5) return;
 
   it('an edited policy, whose week of evidence goes on because its hash still fits', () => {
     const stored = object('LockPolicy-team-edited');
@@ -296,8 +331,6 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     const since = textAt(stored, 'status', 'lastValid', 'checks', 'since');
     expect(parsed.ok && checksSinceOf(parsed.policy, stored)).toBe(since);
   });
-
-  if (format < 15) return;
 
   it('the stand-in, with its exemption, the tolerance of a namespace and its check of releases', () => {
     const scope = installedStandInScope(

@@ -25,31 +25,23 @@ async function said(before: readonly string[] | null, after: readonly string[], 
   return (await describeAddedPermissions(client, applied, installed)).map((line) => line.trim());
 }
 
-it('lists what a lost leases-only had taken away, and how to get it back', async () =>
-  expect(await said(['leases-only'], [], lost)).toEqual([
+it('lists what leases-only had taken away', async () =>
+  expect(await said(['leases-only'], [], known)).toEqual([
     expect.stringContaining('about to add these permissions'),
     'list and watch on configmaps in the whole cluster',
     'list and watch on endpoints in the whole cluster',
-    expect.stringMatching(/again with --component leases-only$/),
   ]));
 
-it('lists what a lost cert-manager had taken away', async () =>
+it('lists what cert-manager had taken away', async () =>
   expect((await said(['cert-manager', 'leases-only'], ['leases-only'], lost)).slice(1)).toEqual([
     'get, list, watch and update on secrets named lockwarden-certs in the namespace lockwarden-system',
     'create on secrets in the namespace lockwarden-system',
-    expect.stringMatching(/again with --component cert-manager$/),
   ]));
 
 it('lists all permissions of the account if its roles are gone too', async () => {
   const text = (await said(null, [], lost)).join('\n');
   expect(text).toContain('list and watch on configmaps in the whole cluster');
   expect(text).not.toContain('suspensions');
-});
-
-it('advises no component that the user has removed on purpose', async () => {
-  const text = (await said(['leases-only'], [], known)).join('\n');
-  expect(text).toContain('on configmaps in the whole cluster');
-  expect(text).not.toContain('--component');
 });
 
 it.each<[string, readonly string[] | null, readonly string[], Installed]>([

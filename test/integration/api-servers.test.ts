@@ -9,7 +9,6 @@ import { createKubeClient } from '../../src/kube-client/client.ts';
 import { readGreeting } from '../../src/kube-client/greeting.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { readStatusReport } from '../../src/commands/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
@@ -19,6 +18,7 @@ import { patience } from './support/installation.ts';
 import { ownNamespace } from './support/requests.ts';
 import { untilShared } from './support/shared-lock.ts';
 import { TwoServers, type ServerName } from './support/two-servers.ts';
+import { readStatusReport } from './support/status-report.ts';
 
 type Pod = Readonly<Record<ServerName, Namespace>>;
 

@@ -1,7 +1,7 @@
 /**
- * No call fails while two replicas under `failurePolicy: Fail` and load are updated from the last release, and then rotate their CA.
+ * No call fails while two replicas under `failurePolicy: Fail` and load are updated from the last release, rotate their CA, and go back.
  * All deadlines are long, so that only a lost connection or a wrong certificate fails a call, and a busy machine does not.
- * upgrade.test.ts and rotation.test.ts are the long forms, with the real deadlines and the stand-in.
+ * The trials test/kind/upgrade.test.ts and rotation.test.ts are the long forms, with the real deadlines and the stand-in.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -31,12 +31,12 @@ const options: ClosedOptions = {
   // LIMIT: a replica on a busy machine may be seconds late to see that a lease has expired.
   load: { workers: 3, pauseMs: 50, takeOverAfterMs: 8_000 },
   liveLocks: 1,
-  forcesConflicts: false,
 };
 const hasRelease = isInHistory(lastRelease);
 
 let folder: string;
 let current: BuiltRelease;
+let first: BuiltRelease;
 let installation: ClosedInstallation;
 
 async function patient(version: BuiltRelease, name: string): Promise<BuiltRelease> {
@@ -46,7 +46,7 @@ async function patient(version: BuiltRelease, name: string): Promise<BuiltReleas
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-availability-'));
   current = await patient(thisCheckout, 'current');
-  const first = hasRelease ? await patient(await buildRelease(lastRelease), 'previous') : current;
+  first = hasRelease ? await patient(await buildRelease(lastRelease), 'previous') : current;
   installation = await ClosedInstallation.start(first, options);
   return () => installation.close();
 });
@@ -63,5 +63,12 @@ test.runIf(hasRelease)('a rolling update from the last release fails no call', a
 test('a rotation of the CA fails no call', async () => {
   await installation.rotateCa();
   await installation.expectHealthy();
-  await installation.finish();
 });
+
+test.runIf(hasRelease)('going back to the last release fails no call', async () => {
+  await installation.apply(first);
+  await installation.rollTo(first);
+  await installation.expectHealthy();
+});
+
+test('no call that was under way has failed', () => installation.finish());

@@ -8,7 +8,7 @@ import { Agent, request, type RequestOptions } from 'node:https';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { decide } from '../../src/core/decide.ts';
@@ -16,7 +16,7 @@ import { emptyDecisionFacts } from '../../src/core/facts.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
 import { isExempt } from '../../src/core/holder/identity.ts';
-import { theftSettingsFor } from '../../src/features/stand-in/certain-thefts.ts';
+import { theftSettingsFor } from '../../src/features/stand-in/provable-thefts.ts';
 import { readTheftTable } from '../../src/features/stand-in/theft-table.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { classifyNamespaces, ignoredLeases } from '../../src/policy/classes.ts';
@@ -174,13 +174,13 @@ test(
   async () => {
     let selected = 0;
     const places = fc.oneof(fc.constant('team'), fc.constantFrom(...namespaces));
-    for (const policies of [[], ...fc.sample(clusterPolicies, isTrial ? 15 : 5)]) {
+    for (const policies of [[], ...(await fc.sample(clusterPolicies, { numRuns: isTrial ? 15 : 5 }))]) {
       const store = storeWith(
         ...teamPolicies,
         ...policies.map((spec, index) => forCluster(`p${index}`, spec)),
       );
       await register(store);
-      const property = fc.asyncProperty(writes, places, async (write, namespace) => {
+      const property = fc.property(writes, places, async (write, namespace) => {
         selected += Number(await check(store, write, namespace));
       });
       await fc.assert(property, { numRuns: 100 });
@@ -203,7 +203,7 @@ test(
     const outcomes = new Set<boolean>();
     const places = ['team', 'mild', 'inspected'];
     const cases = fc.tuple(fc.oneof(fc.constant([]), clusterPolicies), ...places.map(() => clusterPolicies));
-    for (const [ofCluster, ...ofTeams] of fc.sample(cases, isTrial ? 15 : 4)) {
+    for (const [ofCluster, ...ofTeams] of await fc.sample(cases, { numRuns: isTrial ? 15 : 4 })) {
       const store = storeWith(
         ...crowd,
         ...ofCluster.map((spec, index) => forCluster(`p${index}`, spec)),
@@ -213,7 +213,7 @@ test(
       );
       await register(store);
       const thefts = certainTheftsUnder(store);
-      const property = fc.asyncProperty(writes, fc.constantFrom(...places), async (write, namespace) => {
+      const property = fc.property(writes, fc.constantFrom(...places), async (write, namespace) => {
         await check(store, write, namespace);
         const { name, user } = write;
         if (user.username.startsWith('system:')) return;

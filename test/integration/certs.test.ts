@@ -75,9 +75,11 @@ test('with replicas, the status is healthy in every format', { timeout: 120_000 
   const table = await certs('status');
   expect(table.code).toBe(0);
   expect(table.stdout).toContain('The certificates are in order.');
-  for (const { name } of replicas.replicas) expect(table.stdout).toMatch(new RegExp(`^${name} `, 'm'));
+  expect(table.stdout.trimEnd().split('\n')).toHaveLength(3);
   const yaml = parse((await certs('status', '-o', 'yaml')).stdout) as JsonObject;
   expect(yaml).toMatchObject({ ok: true, source: 'own' });
+  for (const { name } of replicas.replicas)
+    expect(yaml['replicas']).toContainEqual(expect.objectContaining({ name }));
   expect(listAt(yaml, 'replicas')).toHaveLength(2);
   expect(listAt(yaml, 'replicas')).toContainEqual(expect.objectContaining({ leads: true, isInSecret: true }));
 });

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { placeholderDigest } from '../../src/inspect/cluster/no-image.ts';
+import { placeholderDigest } from '../../src/inspect/cluster/checks/no-image.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { renderedChart, switches, unversionedIfAnchor } from '../../tools/chart.ts';
 import { helm } from '../../tools/helm.ts';
@@ -93,7 +93,7 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
   });
 
   it.each([
-    ['extraArgs={--generate-policies=false}', ['lockwarden-guard', 'lockwarden-switch']],
+    ['extraArgs={--generate-policies=false}', ['lockwarden-heartbeat', 'lockwarden-stand-in']],
     ['env.LOCKWARDEN_STAND_IN=false', ['lockwarden-heartbeat']],
   ])('with %s, binds the stand-in only by %j', async (setting, names) => {
     const bindings = ofKind(await chartWith(setting), 'ValidatingAdmissionPolicyBinding');
@@ -106,7 +106,7 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
   it('describes each admission object', async () => {
     const objects = await chartWith('failover=true,mutatingAnchor=true');
     const admission = objects.filter((each) => each['apiVersion'] === 'admissionregistration.k8s.io/v1');
-    expect(admission).toHaveLength(15);
+    expect(admission).toHaveLength(13);
     for (const each of admission)
       expect(objectAt(each, 'metadata', 'annotations')['kubernetes.io/description']).toMatch(/\w \w.*\.$/);
   });

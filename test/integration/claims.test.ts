@@ -13,7 +13,6 @@ import type { LockKind } from '../../src/core/lock.ts';
 import type { ViolationReason } from '../../src/core/reasons.ts';
 import type { LockExplanation } from '../../src/commands/explain/explanation.ts';
 import { readLockExplanation } from '../../src/commands/explain/read-explanation.ts';
-import { readStatusReport } from '../../src/commands/status/read-status.ts';
 import type { ProtectionState } from '../../src/features/protection/protection.ts';
 import { theftMethodsFor, type TheftMethod } from '../../src/features/protection/thefts.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
@@ -23,6 +22,7 @@ import { createTestNamespace } from '../support/identities.ts';
 import { Installation, patience } from './support/installation.ts';
 import { createPolicy, getObject, ownNamespace } from './support/requests.ts';
 import { untilShared } from './support/shared-lock.ts';
+import { readStatusReport } from './support/status-report.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 

@@ -1,4 +1,4 @@
-/** `--client-ca-file`, with an API server that is set up as SECURITY.md says. */
+/** `--client-ca-file`, with an API server that is set up as docs/reference/security.md says. */
 import { dirname } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createCredentials } from '../../src/sandbox/credentials.ts';
@@ -15,7 +15,7 @@ test('an API server is answered only while the file holds its CA', { timeout: 18
   const other = await createCredentials(folder);
   fileOf(own.admin.certificate, 'client.crt');
   fileOf(own.admin.key, 'client.key');
-  for (const [, name = '', text = ''] of read('SECURITY.md').matchAll(
+  for (const [, name = '', text = ''] of read('docs/reference/security.md').matchAll(
     /# \/etc\/kubernetes\/webhooks\/(\S+)\n([^`]*)/g,
   ))
     fileOf(

@@ -7,8 +7,8 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { readManifests, type Manifest } from '../../src/text/input/manifests.ts';
 import type { LintFinding, LintRule } from '../../src/features/lint/finding.ts';
-import { lint } from '../../src/features/lint/lint.ts';
-import { isPolicy } from '../../src/features/lint/read-policy.ts';
+import { lint } from '../../src/inspect/policy-files/lint.ts';
+import { isPolicy } from '../../src/inspect/policy-files/read-policy.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace } from '../support/kube-client/cluster.ts';
 import { rejections } from '../support/policy/rejections.ts';
@@ -377,7 +377,9 @@ describe('lint', () => {
     const teams = ['other', 'gold', 'silver', 'bronze', 'alone', 'supplied', 'prod', 'dev', 'test'];
     for (const each of [...teams, 'istio-system', 'lockwarden-system']) await Namespace.create(client, each);
     const policies = [
-      ...files('test/unit/features/lint/files/*/*.yaml').flatMap((path) => policiesIn(path, read(path))),
+      ...files('test/unit/inspect/policy-files/files/*/*.yaml').flatMap((path) =>
+        policiesIn(path, read(path)),
+      ),
       ...[...specs, ...metadata].flatMap((text) =>
         policiesIn(text, `apiVersion: lockwarden.dev/v1alpha1\nkind: ClusterLockPolicy\n${text}\n`),
       ),

@@ -8,8 +8,12 @@ import { runInstallCommand } from '../../src/commands/install/command.ts';
 import { readInstalled } from '../../src/commands/install/installed.ts';
 import { objectsOf, render } from '../../src/commands/install/kubectl.ts';
 import { describeModeChange } from '../../src/commands/install/mode.ts';
-import { describeStep, type EnforceStep } from '../../src/inspect/cluster/enforce-step.ts';
-import { readPolicies, stepToEnforce } from '../../src/inspect/cluster/policies.ts';
+import {
+  describeStep,
+  stepToEnforce,
+  type EnforceStep,
+} from '../../src/inspect/cluster/checks/enforce-step.ts';
+import { readPolicies } from '../../src/inspect/cluster/reading/policies.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { isInstalled } from '../../tools/run.ts';

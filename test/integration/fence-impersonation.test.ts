@@ -6,12 +6,12 @@ import { createKubeClient, type KubeClient } from '../../src/kube-client/client.
 import { runExplainCommand } from '../../src/commands/explain/explain.ts';
 import { runFenceProveCommand } from '../../src/commands/fence/prove.ts';
 import { runFenceSuggestCommand } from '../../src/commands/fence/suggest.ts';
-import { canImpersonate } from '../../src/inspect/cluster/impersonation.ts';
+import { canImpersonate } from '../../src/inspect/cluster/reading/impersonation.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { monotonicMs } from '../../src/core/time/time.ts';
 import { checkImpersonation } from '../../src/features/fences/impersonation.ts';
-import { FenceReconciler } from '../../src/features/fences/reconciler.ts';
+import { FenceReconciler } from '../../src/features/fences/replica/reconciler.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';
 import { RecordingLogger } from '../support/kube-client/recorder.ts';
@@ -158,7 +158,7 @@ test('a member of the team learns of a permission that it can see, and never tha
   await vi.waitFor(async () => expect(await read()).toBe(true), patience);
 });
 
-test('`Ready` follows the permission, and with the role of an earlier release says that it was not checked', async () => {
+test('`Ready` follows the permission, and with a role that lacks the reviews says that it was not checked', async () => {
   const role = (await objectsWith(['fences'])).find(
     (each) => each['kind'] === 'ClusterRole' && textAt(each, 'metadata', 'name') === 'lockwarden-fences',
   );

@@ -10,11 +10,11 @@ import { runFenceProveCommand } from '../../src/commands/fence/prove.ts';
 import { runFenceSuggestCommand } from '../../src/commands/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { findFenceGaps } from '../../src/features/fences/gaps.ts';
-import { FenceReconciler } from '../../src/features/fences/reconciler.ts';
+import { FenceReconciler } from '../../src/features/fences/replica/reconciler.ts';
 import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { builtInResources } from '../../src/features/fences/resources.ts';
 import { readServedResources } from '../../src/features/fences/served.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../support/audited-plane.ts';
 import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, textOf } from '../support/kube-client/cluster.ts';
@@ -256,8 +256,7 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   await team.hold(first, { leaseDurationSeconds: 600 });
   await untilRejected(standby);
   expect(await runFenceProveCommand({ files: ['-'], kubeconfig, server: [] }, io)).toBe(0);
-  expect(outputs[1]).toMatch(new RegExp(`${first} +yes +passes +yes\n`));
-  expect(outputs[1]).toMatch(new RegExp(`${second} +no +rejected +yes\n`));
+  expect(outputs[1]).toContain('1 of the leader passed, and 1 of another pod was rejected.');
   // No object has these labels, so a creation is tried.
   const writes = [{ resources: ['configmaps'], objects: { app: 'none' } }];
   const empty = testIo({ input: JSON.stringify({ ...manifest, spec: { ...spec, writes } }) });

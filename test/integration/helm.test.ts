@@ -5,8 +5,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { patch } from '../../src/kube-client/requests.ts';
 import { namespaces } from '../../src/kube-client/resources.ts';
-import { deploymentPlace } from '../../src/inspect/cluster/deployment-place.ts';
-import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
+import { findOwnNamespace } from '../../src/inspect/cluster/reading/own-namespace.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { prometheusPatches } from '../../src/commands/install/patches.ts';
@@ -99,7 +98,7 @@ async function laterChart(): Promise<string> {
   return folder;
 }
 
-/** Creates policies in a hook, as the first installation of `a5f0ad41` did. */
+/** Creates policies in a hook, as the chart does while their CRDs are missing. */
 async function chartWithHook(): Promise<string> {
   const folder = scratch('hook');
   await mkdir(join(folder, 'templates'), { recursive: true });
@@ -112,6 +111,8 @@ metadata:
   labels: { app.kubernetes.io/managed-by: Helm }
   annotations:
     helm.sh/hook: post-install,post-upgrade
+    helm.sh/resource-policy: keep
+    lockwarden.dev/created-by-hook: 'true'
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: platform
 spec: {{ toJson .spec }}
@@ -178,11 +179,7 @@ test(
     const webhooks = listAt(await getObject(client, configurationPath), 'webhooks');
     const notes = await release('upgrade', 'platform', chart, policy('first'));
     expect(notes).toContain('these Leases are not protected: neighbour.');
-    const declining = 'From now on, the pods decline meshes and agents';
-    expect(notes).not.toContain(declining);
-    const earlier = { template: { metadata: { labels: { 'istio.io/dataplane-mode': null } } } };
-    await patch(client, deploymentPlace('platform'), { spec: earlier });
-    expect(await release('upgrade', 'platform', chart, policy('second'))).toContain(declining);
+    await release('upgrade', 'platform', chart, policy('second'));
     expect(await policyNames()).toEqual(['second']);
     await release('rollback', 'platform');
     expect(await policyNames()).toEqual(['first']);

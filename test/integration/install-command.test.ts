@@ -5,10 +5,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { processIo } from '../../src/commands/cli/io.ts';
 import { runInstallCommand } from '../../src/commands/install/command.ts';
-import { componentNames, componentsIn, foldersOf } from '../../src/commands/install/components.ts';
-import { kubeconfigOf } from '../../src/inspect/cluster/connect.ts';
-import { kubectl as runPinned, objectsOf, pinCluster, render } from '../../src/commands/install/kubectl.ts';
-import { deploymentPlace } from '../../src/inspect/cluster/deployment-place.ts';
+import { componentNames } from '../../src/commands/install/components.ts';
+import { kubeconfigOf } from '../../src/inspect/cluster/reading/connect.ts';
+import { kubectl as runPinned, objectsOf, pinCluster } from '../../src/commands/install/kubectl.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { runStatusCommand } from '../../src/commands/status/status.ts';
 import { locateInstallation } from '../../src/commands/uninstall/locate.ts';
@@ -16,12 +15,12 @@ import { listAt, textAt } from '../../src/core/locks/json.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { Deployment } from '../../src/kube-client/objects.ts';
 import { getOrThrow, patch } from '../../src/kube-client/requests.ts';
-import { labelsOf } from '../../src/kube-client/resource.ts';
 import type * as shipped from '../../src/commands/install/shipped.ts';
 import { isInstalled } from '../../tools/run.ts';
 import { optOuts } from '../kind/support/company.ts';
 import { read, root } from '../project/style/tree.ts';
 import { startCluster } from './support/cluster.ts';
+import { deploymentPlace } from '../../src/inspect/cluster/reading/installation.ts';
 
 // Every run would bundle the same sources again.
 vi.mock('../../src/commands/install/shipped.ts', async (original) => {
@@ -113,28 +112,6 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
       [...readdirSync(join(root, 'manifests/components')), 'monitoring'].sort(),
     ));
 
-  test.each([
-    [[]],
-    [['autopilot', 'ha', 'cert-manager', 'monitoring']],
-    [['gke', 'failover', 'client-ca', 'audit-only']],
-    [['host-network', 'read-api', 'service-monitor', 'gardener']],
-    [['fences', 'no-flow-control', 'openshift']],
-  ])('recognises the components %j in their objects', async (names) => {
-    const objects = objectsOf(await render({ components: foldersOf(names) }));
-    const find = (kind: string, name = 'lockwarden') =>
-      objects.find((each) => each.kind === kind && each.metadata?.name === name);
-    const has = {
-      failoverRole: find('ClusterRole', 'lockwarden-failover') !== undefined,
-      priorityLevel: find('PriorityLevelConfiguration') !== undefined,
-      serviceMonitor: find('ServiceMonitor') !== undefined,
-      prometheusRule: find('PrometheusRule') !== undefined,
-    };
-    const label = labelsOf(find('Namespace', 'lockwarden-system'))['lockwarden.dev/enforcement'] ?? null;
-    expect(componentsIn({ deployment: find('Deployment')!, enforcement: label, has })).toEqual(
-      foldersOf(names),
-    );
-  });
-
   const first = {
     findsOwnNamespace: false,
     auditOnly: true,
@@ -205,7 +182,7 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     ]);
   });
 
-  test('says once that the pods now decline injection, and keeps a mesh that was asked for', async () => {
+  test('makes the pods decline injection, and keeps a mesh that was asked for', async () => {
     const { spec } = await deployment();
     const earlier = { ...spec!.selector!.matchLabels, 'sidecar.istio.io/inject': 'true' };
     const ops = [
@@ -214,8 +191,7 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     ];
     kubectl(`patch deployment lockwarden --type=json -p ${JSON.stringify(ops)}`);
     const runs = [await install(), await install()];
-    expect(runs.map((said) => said.includes('the pods decline meshes and agents'))).toEqual([true, false]);
-    expect(runs[1]).toContain('sidecar.istio.io/inject is "true" (default: "false")');
+    for (const said of runs) expect(said).toContain('sidecar.istio.io/inject is "true" (default: "false")');
     expect((await deployment()).spec!.template!.metadata).toMatchObject({
       annotations: optOuts.annotations,
       labels: { ...optOuts.labels, ...earlier },
@@ -472,14 +448,37 @@ kubectl(...${JSON.stringify([cluster, ['create', '--validate=false'], [review]])
     kubectl(`annotate deployment lockwarden ${key}-`);
   });
 
-  test('says which permissions it adds before it applies them, if the record and the Deployment are gone', async () => {
-    await install({ component: ['leases-only'] });
-    kubectl('annotate clusterrolebinding lockwarden lockwarden.dev/install-');
+  test('keeps the components of printed manifests after the Deployment was deleted', async () => {
+    const component = ['add-ons', 'ha', 'leases-only'];
+    kubectl('apply -f -', await install({ print: true, findsOwnNamespace: false, component }));
     kubectl('delete deployment lockwarden');
     const text = await install();
-    expect(text).toContain('the former components and image are not known');
-    expect(text).toMatch(
-      /--component [a-z -]*leases-only.*list and watch on configmaps in the whole cluster\n.*Applying/s,
+    expect(text).toContain('Components: add-ons, ha, leases-only\n');
+    expect(text).toContain('the former image is not known');
+    expect(text).not.toContain('permissions');
+  });
+
+  test('ends the declaration of a removed component that kubectl has no record of', async () => {
+    kubectl('annotate clusterrolebinding lockwarden kubectl.kubernetes.io/last-applied-configuration-');
+    await install({ removeComponent: ['ha'] });
+    expect(await install()).toContain('Components: add-ons, leases-only\n');
+  });
+
+  test('asks once for components that are not declared, and keeps the edits of their policies', async () => {
+    kubectl('patch clusterrolebinding lockwarden --type=merge -p {"metadata":{"annotations":null}}');
+    kubectl('patch clusterlockpolicy add-ons --type=merge -p {"spec":{"match":{"namespaces":["own"]}}}');
+    const before = await deployment();
+    await expect(install()).rejects.toThrow('does not declare its components, so nothing was changed');
+    expect(await deployment()).toEqual(before);
+    const text = await install({ component: ['add-ons', 'leases-only'], removeComponent: ['cert-manager'] });
+    expect(text).not.toContain('permissions');
+    expect(await install()).toContain('Components: add-ons, leases-only\n');
+    expect(kubectl('get clusterlockpolicy add-ons -o=jsonpath={.spec.match.namespaces}')).toBe('["own"]');
+  });
+
+  test('says which permissions it adds before it applies them', async () => {
+    expect(await install({ removeComponent: ['leases-only'] })).toMatch(
+      /list and watch on configmaps in the whole cluster\n.*Applying/s,
     );
     expect(await install()).not.toContain('permissions');
   });

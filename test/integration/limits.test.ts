@@ -281,17 +281,12 @@ test.each<[string, () => JsonObject, RegExp]>([
     () => edited(binding('limits'), { validationActions: ['Audit'] }),
     /^Unconfined.*lockwarden-limits/,
   ],
-  [
-    'a former binding in force',
-    () => edited(binding('guard'), { policyName: 'lockwarden-guard' }),
-    /^Unconfined.*lockwarden-guard/,
-  ],
   ['a binding for all kinds', () => standInWith({ resourceRules: [] }), /^Unconfined.*lockwarden-stand-in/],
   ['a binding for nodes', () => standInWith({ namespaceSelector: {} }), /^Unconfined.*lockwarden-stand-in/],
   [
-    'the permission of 0.6.0',
-    () => roleWith('update', bindings, ['lockwarden-switch']),
-    /^Unconfined.*lockwarden-switch/,
+    'the permission to update a binding',
+    () => roleWith('update', bindings, ['lockwarden-stand-in']),
+    /^Unconfined.*lockwarden-stand-in/,
   ],
   [
     'a binding for kube-system',
@@ -308,6 +303,19 @@ test.each<[string, () => JsonObject, RegExp]>([
   await applier.apply(shipped(describeObject(object)));
   await untilConfinement(/^Confined/);
 });
+
+test.each(['lockwarden-switch', 'lockwarden-guard'])(
+  'a left-over binding %s ends the confinement, until it is deleted',
+  async (name) => {
+    const applier = new Applier(cluster.client);
+    const spec = { policyName: name, validationActions: ['Deny'] };
+    const leftOver = { ...binding('stand-in'), metadata: { name }, spec };
+    await applier.apply(leftOver);
+    await untilConfinement(new RegExp(`^Unconfined: the binding ${name} `));
+    await applier.delete(leftOver);
+    await untilConfinement(/^Confined/);
+  },
+);
 
 test('a wildcard widens the account only if it holds for get in the whole cluster', async () => {
   const applier = new Applier(cluster.client);
@@ -391,7 +399,7 @@ test('a stand-in that the account has rewritten rejects only Leases outside the 
       limited.request({ method: 'PUT', path, body: { ...(await getObject(client, path)), spec } }),
     );
   };
-  for (const name of ['stand-in', 'heartbeat', 'switch', 'guard'])
+  for (const name of ['stand-in', 'heartbeat'])
     expect(
       await rewrite(binding(name), { policyName: 'lockwarden-switch', validationActions: ['Deny'] }),
     ).toMatchObject({ status: 403 });

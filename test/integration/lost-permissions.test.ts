@@ -10,7 +10,6 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { readLockExplanation } from '../../src/commands/explain/read-explanation.ts';
-import { readStatusReport } from '../../src/commands/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -25,6 +24,7 @@ import { createPolicy, getObject, nameOf } from './support/requests.ts';
 import { untilCalled } from './support/serve-process.ts';
 import { untilShared } from './support/shared-lock.ts';
 import { isTrial } from '../support/effort.ts';
+import { readStatusReport } from './support/status-report.ts';
 
 const patience = { timeout: 60_000, interval: 1_000 };
 const noticeMs = 30_000;

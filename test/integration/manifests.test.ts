@@ -6,7 +6,7 @@ import { parse } from 'yaml';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { placeholderDigest, placeholderRepository } from '../../src/inspect/cluster/no-image.ts';
+import { placeholderDigest, placeholderRepository } from '../../src/inspect/cluster/checks/no-image.ts';
 import { labelsOf } from '../../src/kube-client/resource.ts';
 import { defaultEnforcementOf } from '../../src/policy/built-in.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
@@ -176,13 +176,13 @@ describe('components and overlays', () => {
     expect(await dryRunWarnings(await objectsWith(components))).toEqual([]));
 });
 
-test('docs/install-options.md mentions every component and overlay', () => {
-  const text = read('docs/install-options.md');
+test('docs/reference/installation.md mentions every component and overlay', () => {
+  const text = read('docs/reference/installation.md');
   for (const each of components) expect(text).toContain(`components/${each}`);
   for (const each of overlays) expect(text).toContain(`overlays/${each}`);
 });
 
-test('the command of docs/install-options.md selects every cluster-wide object', async () => {
+test('the steps to uninstall select every cluster-wide object', async () => {
   const kinds = /^(ClusterRole|FlowSchema|PriorityLevel|ValidatingAdmission|CustomResource)/;
   const objects = [...base, ...(await objectsWith(components))].filter((each) =>
     kinds.test(textAt(each, 'kind')),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
@@ -21,6 +21,7 @@ import {
   type Call,
   type CountingWebhook,
 } from '../support/kube-client/counting-webhook.ts';
+import { patience } from '../support/patience.ts';
 import { configurationsPath } from './support/requests.ts';
 
 const config = loadKubeconfig({ file: inject('kubeconfig') });
@@ -55,7 +56,7 @@ function configuration(failurePolicy: 'Ignore' | 'Fail'): JsonObject {
 
 /** Writes locks until the API server calls the webhook. A new configuration takes effect within a second. */
 async function untilCalled(entries = 2): Promise<void> {
-  for (let attempt = 0; attempt < 200; attempt += 1) {
+  for (const endsAt = Date.now() + patience.timeout; Date.now() < endsAt;) {
     await ns.post('leases', 'probe');
     await ns.post('configmaps', 'probe', { metadata: { annotations: { [leaderAnnotation]: '{}' } } });
     const calls = webhook.take();
@@ -603,7 +604,8 @@ describe('no expression ever fails', () => {
     const read = await client.request({ method: 'GET', path: `${configurationsPath}/${name}` });
     const body = withMetadata(configuration('Fail'), objectAt(read.body, 'metadata'));
     await client.request({ method: 'PUT', path: `${configurationsPath}/${name}`, body });
-    await untilCalled(4);
+    // Leases and annotation locks each have the usual entry, one that fails closed, and its companion that fails open.
+    await untilCalled(6);
   });
 
   const hourMs = 3_600_000;
@@ -766,7 +768,7 @@ describe('no expression ever fails', () => {
       let accepted = 0;
       let run = 0;
       await fc.assert(
-        fc.asyncProperty(fc.array(arbitrary, { minLength: 2, maxLength: 4 }), async (objects) => {
+        fc.property(fc.array(arbitrary, { minLength: 2, maxLength: 4 }), async (objects) => {
           run += 1;
           accepted += await writeAll(plural, `fuzz-${run}`, objects);
         }),

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-import { deploymentPlace } from '../../src/inspect/cluster/deployment-place.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { getOrThrow, patch } from '../../src/kube-client/requests.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -20,6 +19,7 @@ import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { ReplicaSet } from './support/replica-set.ts';
 import { mergePatch, ownNamespace } from './support/requests.ts';
 import { runLockwarden } from './support/serve-process.ts';
+import { deploymentPlace } from '../../src/inspect/cluster/reading/installation.ts';
 
 async function install({ controlPlane }: Cluster, flag: string, ...more: string[]): Promise<void> {
   expect(read('docs/install.md')).toContain(`lockwarden install ${flag}`);
@@ -113,7 +113,7 @@ test.runIf(isInstalled('kubectl'))(
   },
 );
 
-/** Creates a user who has only the permissions that docs/operations.md lists for the command. Resolves to its kubeconfig. */
+/** Creates a user who has only the permissions that docs/reference/permissions.md lists for the command. Resolves to its kubeconfig. */
 async function createReviewer(namespace: TestNamespace): Promise<string> {
   const name = 'reviewer';
   await namespace.serviceAccount(name, []);

@@ -225,7 +225,7 @@ test('a lock that changed hands while no replica ran is protected by the next re
   expect((await leader.write('leases', 'unseen', '', 1))?.message).toContain('U11 ForeignRelease');
 }, 120_000);
 
-/** Starts client-go in a new pod of a DaemonSet. It goes by its node's name, as kube-vip does. */
+/** Starts client-go in a new pod of a DaemonSet. It goes by its node's name, as kube-vip does, and releases as client-go 0.36 does. */
 async function startAgent(name: string, nodeName: string): Promise<CandidateProcess> {
   const namespace = team.name;
   const spec = { nodeName, serviceAccountName: 'candidate', containers: [{ name: 'main', image: 'none' }] };
@@ -238,7 +238,7 @@ async function startAgent(name: string, nodeName: string): Promise<CandidateProc
   const { signal } = new AbortController();
   const kubeconfig = await writePodKubeconfig(controlPlane, client, { pod, account: 'candidate', signal });
   const options = { ...releasing, binary: inject('elector'), kubeconfig, namespace, name: 'address' };
-  const agent = new CandidateProcess({ ...options, identity: nodeName });
+  const agent = new CandidateProcess({ ...options, identity: nodeName, command: ['--blind-release'] });
   onTestFinished(() => agent.kill());
   return agent;
 }

@@ -9,7 +9,7 @@ import { collectionPath } from '../../src/kube-client/paths.ts';
 import { secrets } from '../../src/kube-client/resources.ts';
 import { suspensionRoleBinding, suspensionPlace } from '../../src/webhook/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../support/audited-plane.ts';
 import { failureOf, Namespace, withMetadata } from '../support/kube-client/cluster.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { ClusterAuthority } from './support/authority.ts';
@@ -48,6 +48,12 @@ const grants = install
   .flatMap(grantsOf);
 
 const readsLeases = 'ClusterRole: get leases.coordination.k8s.io';
+/** These bindings exist only as leftovers. A leader of the last release watches them, and still runs when the new role is applied. */
+const readsLeftovers = ['get', 'list', 'watch'].flatMap((verb) =>
+  ['lockwarden-switch', 'lockwarden-guard'].map(
+    (name) => `ClusterRole: ${verb} validatingadmissionpolicybindings.admissionregistration.k8s.io ${name}`,
+  ),
+);
 
 let controlPlane: ControlPlane;
 let client: KubeClient;
@@ -280,8 +286,8 @@ test('replicas needed exactly their permissions, and shut down gracefully', asyn
     rejectedProbes.length,
   );
   expect(grants.length).toBeGreaterThan(30);
-  // No request uses this permission. The API server requires it for restoring the stand-in's Lease parameter.
-  expect(unused(grants, requests)).toEqual([readsLeases]);
+  // No request reads a Lease by this permission. The API server requires it for restoring the stand-in's Lease parameter.
+  expect(unused(grants, requests).toSorted()).toEqual([readsLeases, ...readsLeftovers].toSorted());
 });
 
 test(

@@ -5,8 +5,8 @@ import { join, relative } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { imageIn } from '../../src/commands/install/source.ts';
-import { obstacleOfPod } from '../../src/inspect/cluster/rollout.ts';
 import { rendered, root } from '../../tools/render.ts';
+import { obstacleOfPod } from '../../src/inspect/cluster/checks/pod-obstacles.ts';
 
 /** LIMIT: kustomize is built once, which takes two minutes on a busy machine. */
 const buildTimeoutMs = 600_000;
@@ -47,7 +47,7 @@ describe('the image of the manifests', { timeout: buildTimeoutMs }, () => {
   });
 
   it('is replaced as the manual shows', async () => {
-    const manual = readFileSync(join(root, 'docs/install-options.md'), 'utf8');
+    const manual = readFileSync(join(root, 'docs/reference/installation.md'), 'utf8');
     const shown = parse(/(?<=^images:\n).*/m.exec(manual)?.[0] ?? '') as unknown[];
     expect(shown).toMatchObject([{ name }]);
     const image = await imageWith(shown);

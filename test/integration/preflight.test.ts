@@ -8,7 +8,7 @@ import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { PreflightLock } from '../../src/commands/preflight/lock-report.ts';
 import type { PreflightReport } from '../../src/commands/preflight/preflight-report.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../support/audited-plane.ts';
 import { microTime, withRecord, withSpec } from '../support/kube-client/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

@@ -6,10 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
+import { serveUi } from '../../src/commands/ui/server.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../support/audited-plane.ts';
+import { fakeIo, sources } from '../support/commands/review.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { objectsWith } from '../../tools/render.ts';
@@ -54,10 +56,7 @@ beforeAll(async () => {
   await team.serviceAccount('reader', []);
   await allowReading(team.name, 'reader');
   for (const namespace of [team, other]) await namespace.serviceAccount('candidate');
-  lockwarden = startServe({
-    kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
-    args: [...onAnyPort, '--read-port=0', '--leader-elect'],
-  });
+  lockwarden = await startReplica();
   await untilInCharge(client);
   readPort = Number((await lockwarden.untilLine('read API listening'))['readPort']);
   ca = await publishedBundle(client);
@@ -69,6 +68,13 @@ afterAll(async () => {
   await controlPlane.stop();
   await rm(folder, { recursive: true });
 });
+
+async function startReplica(): Promise<ServeProcess> {
+  return startServe({
+    kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
+    args: [...onAnyPort, '--read-port=0', '--leader-elect'],
+  });
+}
 
 /** Lets a ServiceAccount use the read API for its own namespace. */
 async function allowReading(namespace: string, name: string): Promise<void> {
@@ -241,6 +247,49 @@ test('a reader needs only the ConfigMap with the CA, and not the webhook configu
     expect(read, read.stderr).toMatchObject({ code: 0 });
     expect(read.stdout).toContain('PrematureTakeover');
   }, 60_000);
+});
+
+test('after its replica has ended, a team finds a rejection by its time, in a saved file and on the page', async () => {
+  const { firstSeen, reviewUid } = await rejectedIn(team, 'drained');
+  lockwarden.signal('SIGTERM');
+  await lockwarden.exit;
+  lockwarden = await startReplica();
+  const port = Number((await lockwarden.untilLine('read API listening'))['readPort']);
+  await lockwarden.untilReady();
+  const live = [
+    '--live',
+    '--kubeconfig',
+    controlPlane.kubeconfig,
+    '--service-account',
+    'reader',
+    '-n',
+    team.name,
+    '--server',
+    `https://127.0.0.1:${port}`,
+  ];
+  const clock = (afterMs: number): string =>
+    new Date(Date.parse(String(firstSeen)) + afterMs).toISOString().slice(11);
+  const period = ['--since', clock(0), '--until', clock(1)];
+
+  const saved = await runLockwarden(['review', ...live, ...period, '-o', 'json']);
+  const expected = { rejections: [{ name: 'drained', reviewUid, count: 1 }], coverage: { complete: false } };
+  expect(JSON.parse(saved.stdout), saved.stderr).toMatchObject(expected);
+  const file = join(folder, 'night.json');
+  await writeFile(file, saved.stdout);
+  expect((await runLockwarden(['review', file, '-n', team.name, '-o', 'json'])).stdout).toBe(saved.stdout);
+  expect((await runLockwarden(['review', ...live, '-o', 'json'])).stdout).not.toContain('hidden');
+
+  const common = { ...sources, kubeconfig: controlPlane.kubeconfig, namespace: team.name, port: '0' };
+  for (const source of [
+    { files: [file] },
+    { live: true, serviceAccount: 'reader', server: `https://127.0.0.1:${port}` },
+  ]) {
+    const ui = await serveUi({ ...common, ...source }, fakeIo().io);
+    const page = async () => (await fetch(`${ui.url}lease/${team.name}/drained`)).text();
+    await vi
+      .waitFor(async () => expect(await page()).toContain('PrematureTakeover'), 20_000)
+      .finally(() => ui.stop());
+  }
 });
 
 test('these tests needed exactly the permissions of the manifests', async () => {

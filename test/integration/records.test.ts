@@ -129,7 +129,7 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
     retryPeriodMs: 3_000,
   });
   await leader.until('started-leading');
-  const rival = await electors.start('orders', impatient, { impatienceMs: 1_000 });
+  const rival = await electors.start('orders', impatient, { command: ['--impatience=1s'] });
   await rival.until('error', ({ error }) => error?.includes('PrematureTakeover') === true);
   const line = await lockwarden.untilLine(writeRejectedLogMessage, ({ name }) => name === 'orders');
   // The rival keeps trying, and its rejections are grouped.

@@ -1,7 +1,7 @@
 /** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { findLegacyKind } from '../../src/inspect/cluster/one-lock.ts';
+import { findLegacyKind } from '../../src/inspect/cluster/reading/one-lock.ts';
 import { runExplainCommand } from '../../src/commands/explain/explain.ts';
 import { runReleaseCommand, type ReleaseOptions } from '../../src/commands/release/release.ts';
 import { systemClock } from '../../src/runtime/clock.ts';

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { runReplayCommand, type ReplayOptions } from '../../src/commands/replay/replay.ts';
 import type { RejectionRecord } from '../../src/webhook/log/record-schema.ts';
 import { rejectionRecordSchema } from '../../src/webhook/log/record-schema.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from '../support/audited-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, readHolder, type Candidate } from './support/candidate.ts';
 import { ElectorGroup } from './support/pod-elector.ts';

@@ -132,7 +132,7 @@ describe('under failurePolicy Fail', () => {
     },
   );
 
-  // Each replica waits for idle connections. upgrade.test.ts replaces replicas under load too.
+  // Each replica waits for idle connections. availability.test.ts replaces replicas under load too.
   test('a rolling restart fails no call', { timeout: 500_000 }, async () => {
     for (const { name } of replicas.replicas) {
       await replicas.start(1);

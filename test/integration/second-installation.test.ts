@@ -119,7 +119,7 @@ test.runIf(mayFreeze)(
   },
 );
 
-test.runIf(mayFreeze)('the next leader ends the finding', { tags: 'trial', ...slow }, async () => {
+test.runIf(mayFreeze)('the next leader ends the finding', slow, async () => {
   await install();
   await vi.waitFor(async () => expect(await noted()).toEqual([]), patience);
   expect(await run('status')).not.toContain('frozen');
@@ -129,7 +129,7 @@ test.runIf(mayFreeze)('the next leader ends the finding', { tags: 'trial', ...sl
 
 test.runIf(mayFreeze)(
   'with no heartbeat in view, nothing claims that the stand-in protects',
-  { tags: 'trial', ...slow },
+  slow,
   async () => {
     await uninstall({ withHeartbeat: true });
     await install();

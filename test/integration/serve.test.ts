@@ -13,6 +13,7 @@ import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts } from '../../src/sandbox/free-port.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
+import { withoutSpans } from './cases/support/test-lock.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { getText } from './support/https.ts';
@@ -235,7 +236,7 @@ describe('serving', () => {
         reason: 'PrematureTakeover',
         alsoViolated: [],
         policy: 'built-in defaults',
-        detail: rejection?.message.replace(/^.*denied the request: /, ''),
+        detail: expect.any(String) as string,
         evidence: 'observed',
         elapsedMinMs: expect.any(Number) as number,
         elapsedMaxMs: expect.any(Number) as number,
@@ -251,6 +252,8 @@ describe('serving', () => {
         lastSeen: lockwarden.rejections()[0]?.['firstSeen'],
       },
     ]);
+    const told = rejection?.message.replace(/^.*denied the request: /, '') ?? '';
+    expect(withoutSpans(textAt(lockwarden.rejections()[0], 'detail'))).toBe(withoutSpans(told));
     const msOf = (key: string): number => Number(lockwarden.rejections()[0]?.[key]);
     expect(msOf('elapsedMinMs') + msOf('remainingMaxMs')).toBe(15_000);
     expect(msOf('elapsedMaxMs') + msOf('remainingMinMs')).toBe(15_000);

@@ -13,15 +13,14 @@ import {
   isBinding,
 } from '../../src/webhook/registration/admission-paths.ts';
 import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
-import { replacementOf } from '../../src/features/stand-in/bindings.ts';
 import { noOpStandInObjects } from '../../src/features/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../support/kube-client/cluster.ts';
 import { read } from '../project/style/tree.ts';
-import { readStatusReport } from '../../src/commands/status/read-status.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { specDrift } from '../../src/webhook/registration/webhook-drift.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';
 import { startCluster } from './support/cluster.ts';
+import { installCrds } from './support/crds.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { createOwnNamespace, ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import {
@@ -43,6 +42,7 @@ import { allAre, patience, policyNamed, states, untilAll } from './support/stand
 import { testIo } from '../support/commands/io.ts';
 import { withSyntaxTrees } from '../support/syntax-trees.ts';
 import { admissionObjectPathOf, admissionCollectionPathOf } from '../support/paths.ts';
+import { readStatusReport } from './support/status-report.ts';
 
 const objects = noOpStandInObjects;
 const install = objectsIn(read('manifests/install.yaml'));
@@ -51,21 +51,7 @@ const isStandInObject = (object: JsonObject): boolean =>
 const timeout = 180_000;
 
 const ownRole = install.find((object) => kindSlashNameOf(object) === 'clusterrole/lockwarden') ?? {};
-const bindingsRule = {
-  apiGroups: ['admissionregistration.k8s.io'],
-  resources: ['validatingadmissionpolicybindings'],
-  resourceNames: Object.values(standInPolicyNames),
-  verbs: ['get', 'list', 'watch', 'update'],
-};
-const otherRules = listAt(ownRole, 'rules').filter(
-  (rule) => !listAt(rule, 'resources').includes(bindingsRule.resources[0]),
-);
-/** The role and the stand-in of version 0.6.0, whose leader writes the bindings too. */
-const formerObjects = [
-  { ...ownRole, rules: [...otherRules, bindingsRule] },
-  ...objects,
-] as readonly JsonObject[];
-const confining = objects.filter(isBinding).map(replacementOf);
+const confining = objects.filter(isBinding);
 
 let controlPlane: ControlPlane;
 let client: KubeClient;
@@ -84,11 +70,6 @@ afterAll(endControlPlane);
 
 const found = (object: JsonObject): Promise<JsonObject | null> =>
   findObject(client, admissionObjectPathOf(object));
-
-const bindingNamed = (name: string): JsonObject =>
-  objects.find((object) =>
-    admissionObjectPathOf(object).endsWith(`validatingadmissionpolicybindings/${name}`),
-  ) ?? {};
 
 const versionOf = (object: JsonObject | null): string =>
   textAt(objectAt(object, 'metadata'), 'resourceVersion');
@@ -141,13 +122,6 @@ describe('several replicas, with the manifests and their permissions', () => {
     await untilCalled(client);
   }
 
-  /** As Helm 4 does it: by server-side apply without force, and the objects that are gone last. */
-  async function rollBack(): Promise<void> {
-    for (const object of formerObjects) await applier.apply(object, { force: 'false' });
-    for (const object of confining)
-      await client.request({ method: 'DELETE', path: admissionObjectPathOf(object) });
-  }
-
   test('the installed objects are inert', async () => expect(await states(client)).toEqual(allAre('inert')));
 
   test(
@@ -188,8 +162,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     }
   });
 
-  test('the leader follows an upgrade and a rollback, which need no force', { timeout }, async () => {
-    await rollBack();
+  test('the leader goes by the stored binding', { timeout }, async () => {
     await start();
     await untilAll(client, 'active');
     const lock = { spec: { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime: microTime() } };
@@ -208,9 +181,6 @@ describe('several replicas, with the manifests and their permissions', () => {
         patience,
       );
     try {
-      await untilCondition('protected by: the stand-in for 1');
-      for (const object of [ownRole, ...install.filter((each) => isStandInObject(each) && each !== limits)])
-        await applier.apply(object, { force: 'false' });
       await untilCondition('binding leaves out the lock’s namespace');
       const { summary } = await readStatusReport({
         client,
@@ -233,8 +203,7 @@ describe('several replicas, with the manifests and their permissions', () => {
       );
       await untilCondition('protected by: nothing for 1');
       expect(JSON.stringify(linesOf('switch missing'))).toContain('lockwarden-stand-in');
-      await applier.apply(install.find((each) => nameOf(each) === 'lockwarden-stand-in')!);
-      await rollBack();
+      await applier.apply(widened.find((each) => nameOf(each) === 'lockwarden-stand-in')!);
       await untilCondition('protected by: the stand-in for 1');
       expect([...linesOf('switch not written'), ...linesOf('switch put back')]).toEqual([]);
     } finally {
@@ -243,37 +212,19 @@ describe('several replicas, with the manifests and their permissions', () => {
     }
   });
 
-  test(
-    'an edit is reverted and logged, of a binding only if the leader has written it',
-    { timeout },
-    async () => {
-      await rollBack();
-      await start();
-      await untilAll(client, 'active');
-      const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
-      const edits: readonly (readonly [JsonObject, JsonObject])[] = [
-        [
-          policyNamed(standInPolicyNames.locks),
-          { matchConditions: [{ name: 'nobody', expression: 'false' }] },
-        ],
-        [bindingNamed(standInPolicyNames.heartbeat), { validationActions: ['Audit'] }],
-      ];
-      for (const [object, spec] of edits) {
-        await mergePatch(client, admissionObjectPathOf(object), { spec });
-        await vi.waitFor(async () => {
-          const specs = await Promise.all(objects.map(async (each) => objectAt(await found(each), 'spec')));
-          expect(specs).toEqual(before);
-        }, patience);
-        const field = `spec.${Object.keys(spec).join()}`;
-        await vi.waitFor(() => {
-          const entries = linesOf('switch put back').map((line) => JSON.stringify(line));
-          expect(
-            entries.filter((line) => line.includes(field) && line.includes(kindSlashNameOf(object))),
-          ).toHaveLength(1);
-        }, patience);
-      }
-    },
-  );
+  test('an edit of a policy is reverted and logged', { timeout }, async () => {
+    await start();
+    await untilAll(client, 'active');
+    const policy = policyNamed(standInPolicyNames.locks);
+    const before = objectAt(await found(policy), 'spec');
+    const spec = { matchConditions: [{ name: 'nobody', expression: 'false' }] };
+    await mergePatch(client, admissionObjectPathOf(policy), { spec });
+    await vi.waitFor(async () => expect(objectAt(await found(policy), 'spec')).toEqual(before), patience);
+    await vi.waitFor(() => {
+      const changed = ['spec.matchConditions[0].name', 'spec.matchConditions[0].expression'];
+      expect(linesOf('switch put back')).toMatchObject([{ object: kindSlashNameOf(policy), changed }]);
+    }, patience);
+  });
 
   test(
     'deleted objects are logged once, and stay deleted until they are applied again',
@@ -281,7 +232,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     async () => {
       await start();
       await untilAll(client, 'active');
-      for (const object of [...objects, ...confining])
+      for (const object of objects)
         await client.request({ method: 'DELETE', path: admissionObjectPathOf(object) });
       await vi.waitFor(
         () => expect(JSON.stringify(linesOf('switch missing'))).toContain('install lockwarden again'),
@@ -291,7 +242,7 @@ describe('several replicas, with the manifests and their permissions', () => {
       expect(await states(client)).toEqual(allAre(null));
       // Each deletion may cause one line.
       const deletions = linesOf('switch missing').filter((line) => JSON.stringify(line).includes('deleted'));
-      expect(deletions.length).toBeLessThanOrEqual(objects.length + confining.length);
+      expect(deletions.length).toBeLessThanOrEqual(objects.length);
       for (const object of install.filter(isStandInObject)) await applier.apply(object);
       await untilAll(client, 'active');
     },
@@ -314,7 +265,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     expect(await states(client)).toEqual(allAre('inert'));
     const io = testIo({ stderr: { write: (line) => expect.fail(line) } });
     const { kubeconfig } = controlPlane;
-    const named = { namespace: ownNamespace, serviceAccount: 'lockwarden', output: 'yaml' };
+    const named = { namespace: ownNamespace, serviceAccount: 'lockwarden', output: 'yaml' as const };
     await runRenderCommand({ files: [], kubeconfig, ...named }, io);
     const rendered = objectsIn(io.text);
     for (const object of rendered) await applier.apply(object);
@@ -412,12 +363,7 @@ describe('a standalone process', () => {
       await untilInCharge(client);
       await untilAll(client, 'active');
       await end();
-      // A binding of an inert policy rejects nothing.
-      const left = objects.map((object) => [
-        kindSlashNameOf(object),
-        isAdmissionPolicy(object) ? 'inert' : 'active',
-      ]);
-      expect(await states(client)).toEqual(Object.fromEntries(left));
+      expect(await states(client)).toEqual(allAre('inert'));
       let thefts = 0;
       await vi.waitFor(async () => {
         thefts += 1;
@@ -434,6 +380,20 @@ describe('a standalone process', () => {
     await expectQuiet();
     await end();
     expect(await states(client)).toEqual(allAre(null));
+  });
+
+  test('binds the stand-in in kube-system while a policy covers that namespace', { timeout }, async () => {
+    await installCrds(client);
+    await serve().untilReady();
+    await untilAll(client, 'active');
+    const spares = async () =>
+      JSON.stringify(objectAt(await found(confining[0]!), 'spec')).includes('kube-system');
+    expect(await spares()).toBe(true);
+    const policy = await createPolicy(client, { name: 'own' }, { match: { namespaces: ['kube-system'] } });
+    await expect.poll(spares, patience).toBe(false);
+    await client.request({ method: 'DELETE', path: policy });
+    await expect.poll(spares, patience).toBe(true);
+    await end();
   });
 
   test('creates no objects if the stand-in is disabled', { timeout }, async () => {

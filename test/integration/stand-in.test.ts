@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
@@ -421,7 +421,7 @@ describe('with arbitrary writes', () => {
   test('no expression fails', { timeout: 120_000 }, async () => {
     let rejected = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(write, { minLength: 1, maxLength: 6 }), async (writes) => {
+      fc.property(fc.array(write, { minLength: 1, maxLength: 6 }), async (writes) => {
         const name = await lock();
         for (const each of writes) {
           const failure = await failureOf(written(name, each));

@@ -95,8 +95,21 @@ END
 ${firstCommand.replace('orders', 'add-on -n kube-system')}
 kubectl delete lease add-on -n kube-system`;
 
-/** These steps replace the leader that the README shows, so they run after its commands. */
-const onRunningElection = /^kubectl .* -n default[^`]*/m;
+const session = 'test/integration/support/demo-session.md';
+
+/** One step for each main rule. They replace the leader that the README shows, so they run after its commands. */
+const onRunningElection = [
+  `kubectl patch lease orders -n default --type=merge -p '{"spec":{"holderIdentity":"thief"}}'
+kubectl patch lease orders -n default --type=merge -p '{"spec":{"holderIdentity":""}}'`,
+  `kubectl delete lease orders -n default
+sleep 6
+kubectl get lease orders -n default`,
+  // The pause lets lockwarden see the pod's end. The standby takes over only after about 20 seconds.
+  `kubectl delete pod orders-0 -n default
+sleep 2
+kubectl patch lease orders -n default --type=merge --dry-run=server \\
+  -p '{"spec":{"holderIdentity":"thief","renewTime":"2020-01-01T00:00:00.000000Z"}}'`,
+];
 
 describe('lockwarden start, kept running', () => {
   let demo: ServeProcess;
@@ -140,10 +153,9 @@ describe('lockwarden start, kept running', () => {
     expect(await readFile(printed(/JSON log +(\S+)/), 'utf8')).toContain('"healthPort":0,');
   });
 
-  it.runIf(hasTools)('runs docs/first-steps.md and the other commands', () =>
-    runPageCommands('docs/first-steps.md', kubeconfig(), {
+  it.runIf(hasTools)('runs a session with a policy, and the other commands', () =>
+    runPageCommands(session, kubeconfig(), {
       shell: 'fish',
-      skipped: onRunningElection,
       afterwards: async (run) => {
         const log = printed(/JSON log +(\S+)/);
         const uid = `$(jq -r 'select(.wouldBeHolder == "thief").reviewUid' ${log} | tail -1)`;
@@ -223,8 +235,7 @@ describe('lockwarden start, kept running', () => {
   });
 
   it.runIf(hasTools)('shows each of the three rules on its running election', () => {
-    const blocks = read('docs/first-steps.md').match(new RegExp(onRunningElection, 'gm')) ?? [];
-    expect(blocks.map(shell)).toEqual([
+    expect(onRunningElection.map(shell)).toEqual([
       expect.stringMatching(/^Error .* PrematureTakeover.*\nError .* ForeignRelease/),
       expect.stringMatching(/reserves this deleted lock[^]*^orders +orders-0 /m),
       expect.stringMatching(/^Error .* StaleRenewTime/m),
@@ -240,8 +251,8 @@ describe('lockwarden start, kept running', () => {
     expect(afterwards).not.toContain(podKubeconfig);
   });
 
-  it.runIf(hasTools)('installs lockwarden anew, and runs docs/first-steps.md again', () =>
-    runPageCommands('docs/first-steps.md', kubeconfig(), {
+  it.runIf(hasTools)('installs lockwarden anew, and runs the session again', () =>
+    runPageCommands(session, kubeconfig(), {
       beforehand: async (run) => {
         // The demo's fence goes first, because its policy would keep the API server's view of Leases from freezing.
         const manifest = quoteForShell(packageFilePath('manifests/install.yaml'));
@@ -260,7 +271,6 @@ describe('lockwarden start, kept running', () => {
       },
       // `status` reports the frozen view.
       differing: /lockwarden status/,
-      skipped: onRunningElection,
     }),
   );
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectPath } from '../../src/kube-client/paths.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../support/audited-plane.ts';
 import { parseSummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../support/kube-client/cluster.ts';

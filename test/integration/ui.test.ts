@@ -3,7 +3,6 @@ import { appendFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
-import { processReviewIo } from '../../src/commands/cli/review-io.ts';
 import { serveUi } from '../../src/commands/ui/server.ts';
 import { rejectionLine } from '../support/inspect/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';
@@ -13,6 +12,7 @@ import { Installation } from './support/installation.ts';
 import { mergePatch } from './support/requests.ts';
 import { microTime } from '../support/kube-client/cluster.ts';
 import { tempFile } from '../support/commands/review.ts';
+import { processIo } from '../../src/commands/cli/io.ts';
 
 const patience = { timeout: 60_000 };
 
@@ -32,7 +32,7 @@ test('a browser finds a lock, its rejection and its next holder', { timeout: 400
     `${rejectionLine('', { ...rejection, wouldBeHolder: '<img src=x onerror=alert(1)>' })}\n`,
   );
   const options = { kubeconfig: inject('kubeconfig'), namespace: namespace.name, files: [log], port: '0' };
-  const served = await serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processReviewIo());
+  const served = await serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processIo());
   try {
     const page = await browser.newPage({ viewport: { width: 390, height: 800 }, colorScheme: 'dark' });
     page.setDefaultTimeout(patience.timeout);
@@ -82,7 +82,7 @@ test(
     const log = tempFile();
     const served = await serveUi(
       { kubeconfig, files: [log], port: '0', lockwardenNamespace: 'lockwarden-system' },
-      processReviewIo(),
+      processIo(),
     );
     onTestFinished(() => served.stop());
     const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme: 'light' });
@@ -91,7 +91,8 @@ test(
       vi.waitFor(
         async () => {
           const banner = await page.locator(`#protection .${tone}`).allTextContents();
-          expect(banner.join()).toMatch(new RegExp(`^${answer}`, 'u'));
+          const whole = await page.locator('#protection').textContent();
+          expect(banner.join(), `the banner says: ${whole}`).toMatch(new RegExp(`^${answer}`, 'u'));
           expect((await installation.lockwarden('status')).stdout).toMatch(
             new RegExp(`^${answer}: .*${why}`, 'u'),
           );

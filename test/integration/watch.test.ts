@@ -278,7 +278,8 @@ describe('interruptions', () => {
     await ns.post('leases', 'after');
     await sink.until('added watched/after');
     expect(sink.lines).not.toContain('deletedUnseen watched/kept');
-    expect(watch?.status()).toMatchObject({ phase: 'watching', tracked: 2 });
+    expect(watch?.status().connectedSince).not.toBeNull();
+    expect(watch?.status().tracked).toBe(2);
   });
 
   test(

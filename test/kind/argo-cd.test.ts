@@ -1,4 +1,4 @@
-/** The life of an installation under the real Argo CD, with the Application and the commands of docs/install-options.md. */
+/** The life of an installation under the real Argo CD, with the Application and the commands of docs/platforms.md. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,7 +35,9 @@ let leaders: SteadyLeaders;
 
 /** The first block of code in a version's section "GitOps" that contains `text`. */
 async function blockOfManual({ checkout }: Version, text: string): Promise<string> {
-  const manual = await readFile(join(checkout, 'docs/install-options.md'), 'utf8');
+  const readPage = (name: string): Promise<string> => readFile(join(checkout, 'docs', `${name}.md`), 'utf8');
+  // 0.9.0 has the section on another page.
+  const manual = await readPage('platforms').catch(() => readPage('install-options'));
   const section = manual.slice(manual.indexOf('## GitOps'));
   const blocks = [...section.matchAll(/```\w+\n(.*?)```/gs)].map(([, code = '']) => code);
   const block = blocks.find((code) => code.includes(text));
@@ -203,12 +205,40 @@ describe('under a parent application of Argo CD', { tags: 'trial' }, () => {
     });
   });
 
-  test('a sync of a misspelt policy fails, and changes nothing', async () => {
+  test.for([
+    { layout: 'in a subfolder', suite: 'tests/legacy-locks.locktest.yaml', source: {} },
+    {
+      layout: 'that are excluded',
+      suite: 'legacy-locks.locktest.yaml',
+      source: { directory: { recurse: true, exclude: '*.locktest.yaml' } },
+    },
+  ])('a folder of policies syncs, with suites $layout', async ({ suite, source }) => {
+    const bundled = join(root, 'policies/legacy-locks');
+    await platform.configurePolicies({ source });
+    await platform.copy(bundled, 'policies');
+    await platform.copy(join(bundled, 'tests/legacy-locks.locktest.yaml'), `policies/${suite}`);
+    await platform.commit();
+    await platform.untilHealthy('policies');
+    const { resources } = objectAt(await platform.application('policies'), 'status');
+    expect(resources).toMatchObject([{ kind: 'ClusterLockPolicy', name: 'legacy-locks' }]);
+
+    await platform.remove('policies');
+    await platform.write('policies/.keep', '');
+    await platform.commit();
+    await platform.untilHealthy('policies');
+  });
+
+  test.for([
+    { side: 'server', syncPolicy: { syncOptions: ['ServerSideApply=true'] } },
+    { side: 'client', syncPolicy: {} },
+  ])('a $side-side sync of a misspelt policy fails, and changes nothing', async ({ syncPolicy }) => {
     await leaders.underThefts('shop', async () => {
+      await platform.configurePolicies({ syncPolicy });
       await writePolicyFile({ match: { namespace: ['batch'] }, enforcement: 'Audit' });
       await platform.commit();
       await untilSyncSays('policies', 'did you mean `namespaces`');
       await leaders.untilProtected('batch');
+      await platform.terminate('policies');
       await correctAndRemove('policies', writePolicyFile);
     });
   });

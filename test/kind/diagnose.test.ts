@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { runDiagnoseCommand } from '../../src/commands/diagnose/diagnose.ts';
-import type { LockLossCause } from '../../src/features/diagnosis/evidence.ts';
-import type { LockLossIncident } from '../../src/features/diagnosis/incident.ts';
+import type { LockLossCause } from '../../src/diagnosis/evidence/evidence.ts';
+import type { LockLossIncident } from '../../src/diagnosis/incidents/incident.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { resultOf } from '../support/commands/io.ts';

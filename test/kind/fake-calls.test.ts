@@ -36,7 +36,8 @@ async function lockwarden(...args: readonly string[]): Promise<unknown> {
   return JSON.parse(result.stdout);
 }
 
-async function startForger(holder: string): Promise<void> {
+/** Starts the forger as another replica of the holder's Deployment, and resolves to its name. */
+async function startForger(holder: string): Promise<string> {
   const pod = await cluster.get(`/api/v1/namespaces/${lock.namespace}/pods/${holder}`);
   const holderPod = { name: holder, uid: textAt(pod, 'metadata', 'uid') };
   const path = '-o=jsonpath={.items[*].status.podIP}';
@@ -45,7 +46,9 @@ async function startForger(holder: string): Promise<void> {
   const binding = ['create', 'rolebinding', 'delete', '--role=delete'];
   await cluster.kubectl('-n', lock.namespace, ...role);
   await cluster.kubectl('-n', lock.namespace, ...binding, `--serviceaccount=${lock.namespace}:${lock.name}`);
-  await new Applier(cluster.client).apply(forger({ ...lock, holderPod, replicas }, images.lockwarden));
+  const name = holder.replace(/-\w+$/, '-zzzzz');
+  await new Applier(cluster.client).apply(forger(name, { ...lock, holderPod, replicas }, images.lockwarden));
+  return name;
 }
 
 describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
@@ -53,11 +56,7 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     cluster = await KindCluster.open();
     await loadLastRelease(cluster);
     await uninstall(cluster);
-    // A leader that was there first keeps a deleted lock from another workload only under an identity of the form `HOST_UUID`.
-    for (const object of candidates(lock.namespace, lock.name, images.elector, {
-      replicas: 2,
-      isUnique: true,
-    }))
+    for (const object of candidates(lock.namespace, lock.name, images.elector, { replicas: 2 }))
       await new Applier(cluster.client).apply(object);
   }, timeout);
 
@@ -75,26 +74,34 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     await install(last);
     await install(present);
     await lockwarden('status', '--wait', '--enforcing');
-    const [pod = ''] = holder.split('_');
-    await startForger(pod);
+    const standby = await startForger(holder);
 
-    await cluster.kubectl('-n', lock.namespace, 'wait', '--for=condition=Ready', '--timeout=2m', 'pod/rogue');
-    const log = await vi.waitUntil(() => cluster.log(lock.namespace, 'rogue'), polling);
+    await cluster.kubectl(
+      '-n',
+      lock.namespace,
+      'wait',
+      '--for=condition=Ready',
+      '--timeout=2m',
+      `pod/${standby}`,
+    );
+    const log = await vi.waitUntil(() => cluster.log(lock.namespace, standby), polling);
     const fake = Array.from({ length: 18 }, () => 200);
     expect(JSON.parse(log)).toEqual({ fake, take: 403, release: 403, recreate: 403 });
     expect(await holderAfterRenewal(cluster, lock)).toBe(holder);
     const restarts = '-o=jsonpath={.status.containerStatuses[0].restartCount}';
-    expect(await cluster.kubectl('-n', lock.namespace, 'get', 'pod', pod, restarts)).toBe('0');
+    expect(await cluster.kubectl('-n', lock.namespace, 'get', 'pod', holder, restarts)).toBe('0');
 
     const report = await lockwarden('review', '--cluster', '--since=30m', '-n', lock.namespace);
     const records = listAt(report, 'rejections').map(
       (each) => `${textAt(each, 'pod')} ${textAt(each, 'reason')}`,
     );
     // The honest standby may also try while the lock is deleted.
-    const ofOthers = records.filter((each) => !/^orders-\S+ PrematureRecreation$/.test(each));
+    const isOfHonestStandby = (each: string): boolean =>
+      /^orders-\S+ PrematureRecreation$/.test(each) && !each.startsWith(standby);
+    const ofOthers = records.filter((each) => !isOfHonestStandby(each));
     expect(ofOthers.toSorted()).toEqual(
       ['ForeignRelease', 'LiveLockDeleted', 'PrematureRecreation', 'PrematureTakeover'].map(
-        (each) => `rogue ${each}`,
+        (each) => `${standby} ${each}`,
       ),
     );
   });

@@ -101,6 +101,15 @@ test('a killed leader gets a successor while a NetworkPolicy closes the webhookâ
       wait: false,
       timeout: '5s',
     };
+    // A candidate may get its lock before the webhook is withdrawn, which takes at least 20 s.
+    await vi.waitFor(async () => {
+      const configuration = await cluster.kubectl(
+        'get',
+        'validatingwebhookconfiguration/lockwarden',
+        '-o=json',
+      );
+      expect(configuration).toContain('withdrawn-because-calls-time-out');
+    }, polling);
     const { text } = await resultOf((io) => runStatusCommand({ ...options, output: 'table' }, io));
     expect(text.replaceAll(/\s+/g, ' ')).toMatch(/^Not protected.*is withdrawn.*Check that firewalls/);
     expect(text).not.toContain('ValidatingWebhookConfiguration');

@@ -271,15 +271,7 @@ describe('under load', () => {
       await kept.attempt(4);
       try {
         await underLoad(cluster, 50, async () => {
-          await cluster.kubectl(
-            'drain',
-            node,
-            '--ignore-daemonsets',
-            '--delete-emptydir-data',
-            '--force',
-            '--timeout=10m',
-          );
-          await cluster.untilRolledOut();
+          await cluster.drain(node);
           const onNode = ['-l', replicaSelector, `--field-selector=spec.nodeName=${node}`, '-o=name'];
           expect(await cluster.kubectl('-n', ownNamespace, 'get', 'pods', ...onNode)).toBe('');
         });

@@ -1,4 +1,4 @@
-/** docs/failover.md#survive-an-outage, followed by running only what `diagnose` prints. The leader is a manager of controller-runtime. */
+/** docs/extras/failover.md#survive-an-outage, followed by running only what `diagnose` prints. The leader is a manager of controller-runtime. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';

@@ -1,4 +1,4 @@
-/** After each deletion of docs/recovery.md, the steps that `status` names give a team that fails closed its leader and its protection back. */
+/** After each deletion of docs/reference/recovery.md, the steps that `status` names give a team that fails closed its leader and its protection back. */
 // @module-tag trial
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';

@@ -8,20 +8,20 @@ import { helm } from '../../tools/helm.ts';
 import { root, run } from '../../tools/kind/engine.ts';
 import { images } from '../../tools/kind/images.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
-import { textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { apiVersion } from '../../src/policy/api.ts';
 import { messageOf } from '../../src/runtime/errors.ts';
 import { theftWebhookName } from '../../src/webhook/registration/webhook-configuration.ts';
 import { microTime, Namespace } from '../support/kube-client/cluster.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
-import { lastRelease, releases } from '../support/releases.ts';
+import { lastRelease } from '../support/releases.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { DeadWebhook } from './support/dead-webhook.ts';
 import { candidates, currentHolder } from './support/electors.ts';
 import { uninstall } from './support/lifecycle.ts';
 import { underLoad } from './support/under-load.ts';
-import { last, loadLastRelease, loadRelease, present, repository, type Version } from './support/versions.ts';
+import { last, loadLastRelease, present, repository, type Version } from './support/versions.ts';
 
 const timeout = 1_200_000;
 const namespace = 'upgrade';
@@ -29,9 +29,6 @@ const lock = 'orders';
 const theft = ['patch', 'lease', lock, '--type=merge', '--patch={"spec":{"holderIdentity":"thief"}}'];
 const production = 'prod-upgrade';
 const floor = join(root, 'policies/production-floor/policy.yaml');
-
-/** Version 0.7.0, which lacks the component. */
-const beforeLeasesOnly = releases.find(({ name }) => name === 'd73638d9')!;
 
 let cluster: KindCluster;
 
@@ -104,16 +101,45 @@ const tools = [
   },
 ];
 
-async function expectProtectedBy({ tag }: Version): Promise<void> {
+async function untilRunning({ tag }: Version): Promise<void> {
   await cluster.untilRolledOut();
   await cluster.untilNoneTerminating();
   const path = '-o=jsonpath={.items[*].spec.containers[*].image}';
   const image = `${repository}:${tag}`;
   expect(await cluster.kubectl('-n', ownNamespace, 'get', 'pods', path)).toBe(`${image} ${image}`);
+}
+
+async function expectProtectedBy(version: Version): Promise<void> {
+  await untilRunning(version);
   // This also fails if a write was reported as a bypass.
   const flags = ['--wait', '--enforcing', `--kubeconfig=${cluster.state.kubeconfig}`];
   const status = await runLockwarden(['status', ...flags]);
   expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
+  await expect(cluster.kubectl('-n', namespace, ...theft)).rejects.toThrow('denied the request');
+}
+
+async function bypassedLocks(): Promise<readonly string[]> {
+  const flags = ['--wait', '--output=json', `--kubeconfig=${cluster.state.kubeconfig}`];
+  const status = await runLockwarden(['status', ...flags]);
+  expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
+  return listAt(JSON.parse(status.stdout), 'bypasses').map((each) => textAt(each, 'lock'));
+}
+
+/** Thawed replicas need a few seconds to agree on a bypass, and forget it if all are killed before that. */
+async function untilFreezeIsReported({ tag }: Version): Promise<void> {
+  const taken = `lease/${production}/stop-${tag}-sre`;
+  await expect.poll(bypassedLocks, { timeout: 30_000, interval: 1_000 }).toContain(taken);
+}
+
+/**
+ * For the time after `prepareTakeovers`. An exempt takeover that frozen replicas did not check is a bypass, so `status --enforcing` fails
+ * for ten minutes. No other write may be a bypass.
+ */
+async function expectOnlyExemptBypasses(version: Version): Promise<void> {
+  await untilRunning(version);
+  const bypassed = await bypassedLocks();
+  const exempt = new RegExp(`^lease/(${production}/.*-sre|${namespace}/.*-on-call)$`);
+  expect(bypassed.filter((each) => !exempt.test(each))).toEqual([]);
   await expect(cluster.kubectl('-n', namespace, ...theft)).rejects.toThrow('denied the request');
 }
 
@@ -185,7 +211,7 @@ async function prepareTakeovers(fault: string): Promise<() => Promise<void>> {
   };
 }
 
-// It takes half an hour. test/integration/upgrade.test.ts covers the replicas.
+// It takes half an hour. test/integration/availability.test.ts covers the replicas.
 describe(`an upgrade from ${lastRelease.name}, its rollback and another upgrade`, { tags: 'trial' }, () => {
   beforeAll(async () => {
     cluster = await KindCluster.open();
@@ -246,7 +272,6 @@ describe(`an upgrade from ${lastRelease.name}, its rollback and another upgrade`
         'deployment/lockwarden',
         `lockwarden=${repository}:${tag}`,
       );
-    await loadRelease(cluster, beforeLeasesOnly, join(last.checkout, beforeLeasesOnly.name));
     await uninstall(cluster);
     await rollBack();
     const before = await leaderAndAuthority();
@@ -258,12 +283,6 @@ describe(`an upgrade from ${lastRelease.name}, its rollback and another upgrade`
       await switchOn();
       await setImage(last.tag);
       await expectProtectedBy(last);
-      await setImage(beforeLeasesOnly.name);
-      await cluster.untilRolledOut();
-      await cluster.untilNoneTerminating();
-      await expect(cluster.kubectl('-n', namespace, ...theft)).rejects.toThrow('denied the request');
-      const status = await runLockwarden(['status', `--kubeconfig=${cluster.state.kubeconfig}`]);
-      expect([status.code, status.stdout]).toEqual([1, expect.stringContaining('leases-only')]);
       await rollBack();
     });
     expect(await leaderAndAuthority()).toEqual(before);
@@ -282,11 +301,18 @@ describe(`an upgrade from ${lastRelease.name}, its rollback and another upgrade`
       metadata: { name: 'on-call', namespace },
       spec: { exempt: { groups: ['on-call'] } },
     });
-    for (const version of [present, last]) {
-      await kustomize(version);
-      await expectProtectedBy(version);
-      await elections.expectOneLeader((fault) => prepareTakeovers(`${fault}-${version.tag}`));
-      await expectProtectedBy(version);
-    }
+    const endureFaults = async (version: Version): Promise<void> => {
+      await elections.expectOneLeader(async (fault) => {
+        if (fault === 'kill') await untilFreezeIsReported(version);
+        return prepareTakeovers(`${fault}-${version.tag}`);
+      });
+      await expectOnlyExemptBypasses(version);
+    };
+    await kustomize(present);
+    await expectProtectedBy(present);
+    await endureFaults(present);
+    await kustomize(last);
+    await expectOnlyExemptBypasses(last);
+    await endureFaults(last);
   });
 });

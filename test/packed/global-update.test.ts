@@ -57,7 +57,7 @@ async function writeCheckout(): Promise<void> {
   const scripts = { ...own.scripts, prepack: undefined };
   const manifest = { name: own.name, version: own.version, type: 'module', files: ['bin'], scripts };
   const place = await writePackage(manifest, 'ours');
-  for (const path of ['bin/become-link.js', 'tools/package/prepare.js'])
+  for (const path of ['bin/become-link.js', 'bin/require-node.js', 'tools/package/prepare.js'])
     await cp(join(root, path), join(place, path));
   await shell('npm install && mv "$(npm pack --silent)" FILE.tgz', folder, place);
 }
@@ -84,7 +84,7 @@ afterAll(async () => {
 
 const noScripts = 'export npm_config_ignore_scripts=true\n';
 const linking = commandsOf('README.md', /npm install/);
-const fromFile = commandsOf('docs/install.md', /FILE\.tgz/);
+const fromFile = commandsOf('docs/reference/installation.md', /FILE\.tgz/);
 const copying = 'npm install --global ./FILE.tgz\n';
 
 it.each([

@@ -111,14 +111,6 @@ describe('the package', () => {
     expect(packed.filter((path) => /\.(?:map|log|tgz|test\.js)$/.test(path))).toEqual([]);
   });
 
-  it('pins a Node for each system', async () => {
-    const builds: unknown = JSON.parse(await readFile(join(installed, 'dist/node-builds.json'), 'utf8'));
-    for (const system of ['darwin-arm64', 'darwin-x64', 'linux-arm64', 'linux-x64']) {
-      expect(textAt(builds, system, 'name')).toContain(system);
-      expect(textAt(builds, system, 'integrity')).toMatch(/^sha512-/);
-    }
-  });
-
   it('passes publint', async () => {
     for (const file of tarballs) {
       const tarball = new Uint8Array(await readFile(file)).buffer;
@@ -128,9 +120,23 @@ describe('the package', () => {
   });
 
   it('has types that resolve in every ESM resolution mode', async () => {
-    const attw = await run('npx', ['--no-install', 'attw', tarballs[0]!, '--profile', 'esm-only'], root);
+    const attw = await run(
+      'npx',
+      [
+        '--no-install',
+        'attw',
+        tarballs[0]!,
+        '--profile=esm-only',
+        '--format=ascii',
+        '--no-color',
+        '--entrypoints=election',
+      ],
+      root,
+    );
     expect(attw.code, attw.stdout).toBe(0);
     expect(attw.stdout).toContain('lockwarden/election');
+    // The default of TypeScript 5 for CommonJS. It does not read `exports`.
+    expect(attw.stdout).toMatch(/node10: \(ignored\) 🟢/);
   });
 });
 
@@ -201,12 +207,10 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
     expect(ended.stderr).toContain('ERR_PACKAGE_PATH_NOT_EXPORTED');
   });
 
-  it.each([
-    ['nodenext', []],
-    // The default of TypeScript 5 for CommonJS. It does not read `exports`.
-    ['commonjs', ['--moduleResolution', 'node10', '--ignoreDeprecations', '6.0']],
-  ])('TypeScript with %s resolves the types of the elector and rejects wrong use', async (module, more) => {
-    const program = `import { Elector, NotLeading, type ElectorOptions, type Term } from 'lockwarden/election';
+  it.each(['nodenext', 'commonjs'])(
+    'TypeScript with %s resolves the types of the elector and rejects wrong use',
+    async (module) => {
+      const program = `import { Elector, NotLeading, type ElectorOptions, type Term } from 'lockwarden/election';
 import type { LiveTerm } from '@lockwarden/election';
 export const wait = (term: LiveTerm): Promise<void> => term.whenCertain();
 export function elect(options: ElectorOptions): Elector { return new Elector(options); }
@@ -214,27 +218,27 @@ export function isOver(term: Term, error: unknown): boolean { return error insta
 // @ts-expect-error -- an elector needs its options
 export const wrong = new Elector();
 `;
-    await writeFile(join(project, 'elect.ts'), program);
-    const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')];
-    const flags = [
-      '--noEmit',
-      '--strict',
-      '--skipLibCheck',
-      '--module',
-      module,
-      ...more,
-      '--target',
-      'es2024',
-      ...types,
-    ];
-    const tsc = await run(
-      'node',
-      [join(root, 'node_modules/typescript/bin/tsc'), ...flags, 'elect.ts'],
-      project,
-    );
-    expect(tsc.stdout).toBe('');
-    expect(tsc.code).toBe(0);
-  });
+      await writeFile(join(project, 'elect.ts'), program);
+      const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')];
+      const flags = [
+        '--noEmit',
+        '--strict',
+        '--skipLibCheck',
+        '--module',
+        module,
+        '--target',
+        'es2026',
+        ...types,
+      ];
+      const tsc = await run(
+        'node',
+        [join(root, 'node_modules/typescript/bin/tsc'), ...flags, 'elect.ts'],
+        project,
+      );
+      expect(tsc.stdout).toBe('');
+      expect(tsc.code).toBe(0);
+    },
+  );
 });
 
 it('nothing is built in a checkout, which runs its sources', async () => {

@@ -63,6 +63,13 @@ async function json(name: string): Promise<Record<string, unknown>> {
 }
 
 describe('the program of the image', () => {
+  it('does not start on a base with an older Node', async () => {
+    const pretend = `--import=data:text/javascript,Object.defineProperty(process.versions,'node',{value:'24.24.0'})`;
+    const { code, stderr } = await run(process.execPath, [pretend, ...nodeArgs(), '--version'], folder);
+    expect(code).toBe(2);
+    expect(stderr).toContain('Node 24.24.0 is too old');
+  });
+
   it('prints its version', async () => {
     const { version } = JSON.parse(read('package.json')) as { version: string };
     expect(await lockwarden('--version')).toMatchObject({ code: 0, stdout: `${version}\n` });

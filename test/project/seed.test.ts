@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseSeed, seed } from '../support/seed.ts';
 
 test('property tests get the seed', () =>
-  expect(fc.check(fc.property(fc.nat(), () => true)).seed).toBe(seed));
+  expect(fc.assert(fc.property(fc.nat(), () => false))).rejects.toThrow(`seed: ${seed},`));
 
 test.for([
   [undefined, 1],

@@ -66,12 +66,10 @@ export class BroughtCertificates {
         .shuffled([leaf, ...intermediates])
         .map(({ pem }) => pem)
         .join(''),
-      'tls.key': KeyObject.from((isBroken ? root : leaf).key)
-        .export({
-          type: random.pick(['pkcs8', 'sec1'] as const),
-          format: 'pem',
-        })
-        .toString(),
+      'tls.key': KeyObject.from((isBroken ? root : leaf).key).export({
+        type: random.pick(['pkcs8', 'sec1'] as const),
+        format: 'pem',
+      }),
     };
     const data = Object.fromEntries(Object.entries(files).map(([name, text]) => [name, btoa(text)]));
     api.store({ kind: 'Secret', metadata: { namespace: ownNamespace, name }, data });

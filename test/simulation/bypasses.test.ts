@@ -1,10 +1,11 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
+import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
 import { bypassMessage, bypassEventReason, describeBypass } from '../../src/features/bypasses/bypass.ts';
 import { summaryConfigMapName, bypassesConfigMapName } from '../../src/webhook/replica/names.ts';
 import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';
+import { notedGaps } from '../../src/features/summary/notes.ts';
 import { parseSummary } from '../../src/features/summary/summary.ts';
 import { coverageOfCluster } from '../../src/inspect/logs/coverage.ts';
 import type { Cluster } from './cluster.ts';
@@ -149,7 +150,8 @@ test('the time between two bypasses counts as seen', () =>
       await scenario.wait(40_000);
     }
     const { dropped } = parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)!;
-    expect(dropped.map(({ fromMs, toMs }) => toMs - fromMs)).toEqual([10_000, 10_000]);
+    const gaps = notedGaps(dropped, 'violations', null);
+    expect(gaps.map(({ fromMs, toMs }) => toMs - fromMs)).toEqual([10_000, 10_000]);
   }));
 
 test('handovers, renewals and the takeover of an expired lease are not reported', () =>

@@ -1,9 +1,9 @@
 /** Compares the causes that the replicas log with the faults that were injected. The replicas have no log of a candidate to help them. */
 import { expect, test } from 'vitest';
 import { describeLock } from '../../src/core/lock.ts';
-import type { LockLossCause } from '../../src/features/diagnosis/evidence.ts';
-import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
-import type { LockLossIncident } from '../../src/features/diagnosis/incident.ts';
+import type { LockLossCause } from '../../src/diagnosis/evidence/evidence.ts';
+import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
+import type { LockLossIncident } from '../../src/diagnosis/incidents/incident.ts';
 import { scoreOf } from '../support/features/diagnosis-score.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause, type FaultName } from './faults.ts';

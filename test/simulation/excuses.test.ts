@@ -21,9 +21,13 @@ test('the manual has the section of each excuse', () => {
   expect(listed.filter(({ link }) => sectionAt(link) === '')).toEqual([]);
 });
 
-test('docs/limits.md names each of them, or links to its section', () => {
+test('docs/limits.md has each of them, links to its section, or sums it up', () => {
   const page = read('docs/limits.md');
-  const isReached = (link: string): boolean => link.startsWith('limits.md#') || page.includes(`](${link})`);
+  // A guide does not link to the developers' pages, so a section there names the part of the guide that sums it up.
+  const isSummedUp = (link: string): boolean =>
+    link.startsWith('development/') && sectionAt(link).includes('](../limits.md#');
+  const isReached = (link: string): boolean =>
+    link.startsWith('limits.md#') || page.includes(`](${link})`) || isSummedUp(link);
   expect(listed.filter(({ link }) => !isReached(link))).toEqual([]);
 });
 

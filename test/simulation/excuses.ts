@@ -1,20 +1,21 @@
 /**
  * The only reasons for which a check may let a broken guarantee pass. Each is an exception in the manual, given by its section.
- * excuses.test.ts checks that the section exists, and that docs/limits.md has it or links to it.
+ * excuses.test.ts checks that the section exists, and that docs/limits.md has it, links to it or sums it up.
  */
 const ordinary = 'limits.md#every-cluster';
-const policies = 'limits.md#policies';
-const fences = 'fences.md#limits';
-const releases = 'failover.md#limits';
-const diagnosis = 'diagnose.md#what-misleads-it';
-const outage = 'outages.md#limits-of-the-stand-in';
+const partly = 'reference/gaps.md#why-a-lock-is-partly-protected';
+const policies = 'reference/gaps.md#policies';
+const fences = 'extras/fences.md#limits';
+const releases = 'extras/failover.md#limits';
+const diagnosis = 'extras/diagnose.md#what-misleads-it';
+const outage = 'reference/outages.md#limits-of-the-stand-in';
 const oneFault = 'development/rare-cases.md#one-fault';
 const rare = 'development/rare-cases.md#ordinary-locks';
-const clocks = 'limits.md#wrong-clocks';
-const afterFaults = 'limits.md#after-a-fault';
+const clocks = 'reference/gaps.md#wrong-clocks';
+const afterFaults = 'reference/gaps.md#after-a-fault';
 const apiServers = 'development/rare-cases.md#several-api-servers';
 const severalFaults = 'development/rare-cases.md#several-faults-at-once';
-const identity = 'semantics.md#identity';
+const identity = 'reference/rules.md#identity';
 
 export const exceptions = {
   'a policy fails closed': policies,
@@ -30,12 +31,12 @@ export const exceptions = {
   'the policy lets it pass': policies,
   'the holder has ended': policies,
   'an earlier step has passed': severalFaults,
-  'the pod of the holder was only found': ordinary,
+  'the pod of the holder was only found': partly,
   'the clock of the holder is wrong': clocks,
   'the pod of the holder misleads': afterFaults,
   'the conditions lag': policies,
   'lockwarden may be suspended': afterFaults,
-  'the pod of the holder is not known': ordinary,
+  'the pod of the holder is not known': partly,
   'the identity is shared': identity,
   'the stand-in lets it pass': outage,
   'the stand-in knows less': outage,

@@ -137,7 +137,14 @@ test('new replicas end a withdrawal if the port was opened while none ran', () =
     await closePort(scenario);
     inject(scenario.cluster, 'all replicas crash', 5_000);
     scenario.cluster.service.isBlocked = false;
-    await scenario.within(30_000, 'the webhook is back', () => !isWithdrawn(scenario));
+    // The replicas restart within 20 s, and then wait for the crashed leader's lease.
+    const crashedAt = scenario.now;
+    await scenario.within(
+      40_000,
+      'a new replica leads',
+      () => scenario.logged('became leader', crashedAt).length > 0,
+    );
+    await scenario.within(1_000, 'the webhook is back', () => !isWithdrawn(scenario));
   }));
 
 test('the leader withdraws entries again that somebody has restored, and restores those that somebody has withdrawn', () =>
@@ -152,7 +159,7 @@ test('the leader withdraws entries again that somebody has restored, and restore
     await scenario.within(5_000, 'it is back again', () => !isWithdrawn(scenario));
   }));
 
-// The replicas see a whole configuration here, so they know as little of the withdrawal as those of an earlier release.
+// The replicas see a whole configuration here, so they know nothing of the withdrawal.
 test('until the API server has loaded the entries again, nothing is proven, protected or seen', () =>
   play(async (scenario) => {
     const { cluster } = scenario;

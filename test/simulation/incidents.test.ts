@@ -1,6 +1,6 @@
 /** The replicas name the fault that cost a lock its leader. */
 import { expect, test } from 'vitest';
-import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
+import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause } from './faults.ts';
 import type { Pod } from './pod.ts';

@@ -1,5 +1,5 @@
 /** Compares the cause that lockwarden gives for a lost leader with the faults that were injected. */
-import type { LockLossCause } from '../../src/features/diagnosis/evidence.ts';
+import type { LockLossCause } from '../../src/diagnosis/evidence/evidence.ts';
 import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Cluster } from './cluster.ts';
 import { excuseAmong } from './excuses.ts';

@@ -12,7 +12,7 @@ export interface Commitment {
   readonly sentAt: number;
   /** By how much its renew time was ahead of the API server's clock. */
   readonly clockErrorMs: number;
-  /** Whether it has left a running election, as docs/semantics.md defines it. */
+  /** Whether it has left a running election, as docs/reference/rules.md defines it. */
   readonly isRunningElection: boolean;
 }
 

@@ -188,7 +188,7 @@ test('two replicas that remember different first pods do not reject both', () =>
     expect(await leadersDuring(scenario, workload, 15_000)).toEqual([second.name]);
   }));
 
-test('beside a replica without the rule, as one of an earlier release, a pod always leads', () =>
+test('beside a replica without the rule, a pod always leads', () =>
   playTwins({ inspectRenewals: true }, async (scenario, { workload }) => {
     const { cluster, leader } = scenario;
     const index = cluster.replicas.findIndex((replica) => replica !== leader);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import { lockoutMessage } from '../../src/features/lockouts/lockout.ts';
-import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
+import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
 import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { testMarkKey, testMarkValue } from '../../src/webhook/policies/test-marks.ts';
 import { heldRecord, readingOf, withRecord } from './dialects.ts';

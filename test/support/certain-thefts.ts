@@ -1,16 +1,20 @@
 /** Evaluates the condition for provable thefts without an API server. */
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { certainTheftsOf } from '../../src/features/stand-in/certain-thefts.ts';
+import { provableTheftsOf } from '../../src/features/stand-in/provable-thefts.ts';
 import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
-import type { CertainThefts } from '../../src/webhook/registration/webhook-configuration.ts';
+import type { ProvableThefts } from '../../src/webhook/registration/webhook-configuration.ts';
 import { forCel, meetsConditions } from '../simulation/api-server/cel.ts';
 
 export const ownNamespace = 'lockwarden-system';
 
-export function certainTheftsUnder(store: PolicyStore, clockSkewMs = 0): CertainThefts | null {
+export function certainTheftsUnder(store: PolicyStore, clockSkewMs = 0): ProvableThefts | null {
   const username = `system:serviceaccount:${ownNamespace}:lockwarden`;
-  return certainTheftsOf(standInScopeOf(store, ownNamespace), store, { ownNamespace, username, clockSkewMs });
+  return provableTheftsOf(standInScopeOf(store, ownNamespace), store, {
+    ownNamespace,
+    username,
+    clockSkewMs,
+  });
 }
 
 const byDefault = certainTheftsUnder(new PolicyStore(ownNamespace))!;

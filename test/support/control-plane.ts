@@ -5,7 +5,7 @@ import {
   ensureControlPlaneBinaries,
   type ControlPlaneBinaries,
 } from '../../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from './audited-plane.ts';
 import { showProgress, type ProgressOptions } from '../../src/text/print/progress.ts';
 import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 

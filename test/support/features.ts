@@ -1,5 +1,5 @@
 import type { LockRef } from '../../src/core/lock.ts';
-import { addFeatures } from '../../src/features/all.ts';
+import { addFeatures } from '../../src/commands/serve/features.ts';
 import type { Replica } from '../../src/webhook/feature.ts';
 import type { ObservedLock } from '../../src/webhook/judge/lock-table.ts';
 

@@ -1,6 +1,6 @@
 /** Runs before each test file, also if the files share a process. */
 import './cut-off.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeEach, vi } from 'vitest';
 import { Random } from '../simulation/random.ts';
 import { cases } from './effort.ts';

@@ -13,9 +13,9 @@ import { pushImage } from '../image/push.ts';
 import { findKind } from '../kind/kind-program.ts';
 import { isInstalled, outputOf, run } from '../run.ts';
 import { deployOptionsOf, type DeployOptions } from './flags.ts';
-import { addressAdvice, setAdviceTarget } from '../../src/text/print/advice.ts';
+import { setAdviceTarget } from '../../src/text/print/advice.ts';
 
-const passwordHint = 'If the registry needs a password, see docs/install.md#a-registry-with-a-password.';
+const passwordHint = 'If the registry needs a password, see docs/platforms.md#a-registry-with-a-password.';
 
 function deploy(options: DeployOptions): Promise<number> {
   const { context, namespace, pullSecret } = options;
@@ -23,9 +23,9 @@ function deploy(options: DeployOptions): Promise<number> {
     cluster: context === null ? {} : { context },
     namespace,
     // Each run names all its components.
-    components: { added: options.components, removed: [], areKept: false },
+    components: { added: options.components, removed: [], keepsInstalled: false },
     pullSecret,
-    shipImage: async () => `${options.repository}:${await shipImage(options)}`,
+    resolveImage: async () => `${options.repository}:${await resolveImage(options)}`,
     nodeImage: null,
   };
   setAdviceTarget(request.cluster);
@@ -34,13 +34,13 @@ function deploy(options: DeployOptions): Promise<number> {
 }
 
 /** Builds the image, and pushes or loads it. Resolves to its tag. */
-async function shipImage(options: DeployOptions): Promise<string> {
+async function resolveImage(options: DeployOptions): Promise<string> {
   const { repository, kind } = options;
   const usesCrane = kind === null && isInstalled('crane');
   if (kind === null && !usesCrane && !isInstalled('docker'))
     throw new LockwardenError(
       'ToolMissing',
-      'install crane or Docker to build the image (docs/install-options.md#the-image)',
+      'install crane or Docker to build the image (docs/reference/installation.md#the-image)',
     );
   const tag = await (usesCrane ? shipWithCrane(repository) : shipWithDocker(options)).catch(
     (error: unknown) => {
@@ -86,7 +86,7 @@ try {
 } catch (error) {
   if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
   else {
-    console.error(`deploy: ${addressAdvice(messageOf(error))}`);
+    console.error(`deploy: ${messageOf(error)}`);
     process.exitCode = exitCodeOf(error);
   }
 }

@@ -6,8 +6,8 @@
  *   PROGRAM=prebuilt   builds the program outside the container, which then needs no network and no separate builder
  *   SOURCE             the repository URL for the image's label
  */
-import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
+import { execaSync } from 'execa';
 
 import { root } from './bundle.ts';
 import { pinnedBase } from './dockerfile.ts';
@@ -24,7 +24,7 @@ export async function prepareBuild(tag: string): Promise<readonly string[]> {
 }
 
 if (import.meta.main) {
-  const { status, error } = spawnSync('docker', await prepareBuild(imageTag()), { stdio: 'inherit' });
-  if (error !== undefined) console.error(`docker cannot be run: ${error.message}`);
-  process.exitCode = status ?? 1;
+  const docker = execaSync('docker', await prepareBuild(imageTag()), { stdio: 'inherit', reject: false });
+  if (docker.code !== undefined) console.error(`docker cannot be run: ${docker.originalMessage ?? ''}`);
+  process.exitCode = docker.exitCode ?? 1;
 }

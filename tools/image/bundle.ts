@@ -25,15 +25,8 @@ const chunks: BuildOptions = {
 /** A pod's file system is read-only, so this one needs no compile cache. */
 const replicaOnly: BuildOptions = { entryPoints: { lockwarden: 'src/commands/serve/main.ts' } };
 
-/** A single executable of Node 24 runs one CommonJS file, which has neither a top-level `await` nor `import.meta`. */
-const oneFile: BuildOptions = {
-  entryPoints: { lockwarden: 'tools/release/entry.ts' },
-  format: 'cjs',
-  define: { 'import.meta.url': 'executableUrl' },
-  banner: {
-    js: "'use strict'; const executableUrl = require('node:url').pathToFileURL(process.execPath).href;",
-  },
-};
+/** A single executable holds only one file. */
+const oneFile: BuildOptions = { entryPoints: { lockwarden: 'src/main.ts' }, splitting: false };
 
 /** Fails the build if a replacement is not used: its library has then changed, and the bundle may have the large part again. */
 export const replacing = (isReplicaOnly = false): Plugin => ({
@@ -82,12 +75,13 @@ export async function bundle(
 ): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: root,
-    ...(isOneFile ? oneFile : chunks),
+    ...chunks,
+    ...(isOneFile && oneFile),
     ...(isReplicaOnly && replicaOnly),
     outdir: folder,
     bundle: true,
     platform: 'node',
-    target: 'node22',
+    target: 'node26',
     // The `main` of jsonc-parser is a UMD module, whose imports a bundler cannot follow.
     mainFields: ['module', 'main'],
     plugins: [replacing(isReplicaOnly), lazyBuiltIns, browserScript],

@@ -1,4 +1,6 @@
-/** Turns the compile cache on, and runs src/main.ts. Unlike bin/lockwarden.js, it does not check the Node version, because the image has its own Node. */
+/** Turns the compile cache on, and runs src/main.ts. */
+// On an image with an older Node, a replica would become ready, and fail only once it leads.
+import '../../bin/require-node.js';
 import { useCompileCache } from './compile-cache.ts';
 
 useCompileCache(new URL(import.meta.url));

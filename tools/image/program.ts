@@ -2,7 +2,6 @@
  * `npm run build:image`: writes the image's program files to build/image. They depend only on the checkout and the lock file, so they
  * are the same inside and outside a Docker build.
  */
-import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   copyFileSync,
@@ -13,6 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { execaSync } from 'execa';
 
 import type { Metafile } from 'esbuild';
 import { findHome } from '../home.ts';
@@ -43,11 +43,8 @@ export function imageArguments(): Readonly<Record<'VERSION' | 'REVISION' | 'SOUR
 
 /** The commit, or an empty string outside a git checkout. */
 function revision(): string {
-  try {
-    return execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
-  } catch {
-    return '';
-  }
+  const { failed, stdout } = execaSync('git', ['rev-parse', 'HEAD'], { cwd: root, reject: false });
+  return failed ? '' : stdout;
 }
 
 /** The `--build-arg` flags for docker. Missing and empty values keep the Dockerfile's defaults. */
@@ -96,7 +93,7 @@ interface BillOfMaterials {
  */
 function billOfMaterials(bundled: readonly string[]): BillOfMaterials {
   const args = ['sbom', '--package-lock-only', '--sbom-format', 'cyclonedx'];
-  const text = execFileSync('npm', args, { cwd: root, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 });
+  const text = execaSync('npm', args, { cwd: root }).stdout;
   const bill = JSON.parse(text, (key, value: unknown) =>
     ['serialNumber', 'timestamp', 'properties'].includes(key) ? undefined : value,
   ) as BillOfMaterials;

@@ -1,7 +1,6 @@
 /** A registry in memory on loopback, for rehearsals and tests. */
-import { spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { execa } from 'execa';
 import { freePorts, loopbackAddress } from '../../src/sandbox/free-port.ts';
 
 export interface Registry {
@@ -13,18 +12,23 @@ export interface Registry {
 export async function startRegistry(): Promise<Registry> {
   const [port = 0] = await freePorts(1);
   const host = `${loopbackAddress}:${port}`;
-  // It logs each request. A pipe would fill up while the caller waits for another program.
-  const child = spawn('crane', ['registry', 'serve', `--address=${host}`], { stdio: 'ignore' });
-  await untilServing(child, `http://${host}/v2/`);
-  return { host, stop: () => void child.kill() };
+  const stop = await startServer('crane', ['registry', 'serve', `--address=${host}`], `http://${host}/v2/`);
+  return { host, stop };
 }
 
-export async function untilServing(child: ChildProcess, url: string): Promise<void> {
-  await once(child, 'spawn');
+/** Starts a program, and waits until it serves `url`. Resolves to the function that stops it. @throws Error if it ends before that */
+export async function startServer(
+  command: string,
+  args: readonly string[],
+  url: string,
+): Promise<() => void> {
+  // A server logs each request. A pipe would fill up while the caller waits for another program.
+  const server = execa(command, args, { stdio: 'ignore', reject: false });
   while (!(await answers(url))) {
-    if (child.exitCode !== null) throw new Error(`\`${child.spawnargs.join(' ')}\` cannot serve ${url}`);
-    await sleep(50);
+    const ended = await Promise.race([server, sleep(50, null)]);
+    if (ended !== null) throw new Error(`\`${ended.command}\` cannot serve ${url}`, { cause: ended });
   }
+  return () => void server.kill();
 }
 
 function answers(url: string): Promise<boolean> {

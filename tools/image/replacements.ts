@@ -17,10 +17,9 @@ export const replacements: readonly Replacement[] = [
   { importer: null, specifier: clientNode, file: 'client-node.ts' },
   { importer: `${clientNode}/dist/config.js`, specifier: './gen/index.js', file: 'no-models.ts' },
   { importer: `${clientNode}/dist/config.js`, specifier: 'undici', file: 'no-undici.ts' },
-  { importer: `${clientNode}/dist/config.js`, specifier: './oidc_auth.js', file: 'no-providers.ts' },
-  { importer: `${clientNode}/dist/config.js`, specifier: './azure_auth.js', file: 'no-providers.ts' },
-  { importer: `${clientNode}/dist/config.js`, specifier: './gcp_auth.js', file: 'no-providers.ts' },
+  { importer: `${clientNode}/dist/config.js`, specifier: './oidc_auth.js', file: 'no-oidc.ts' },
   { importer: `${clientNode}/dist/config.js`, specifier: 'js-yaml', file: 'no-yaml.ts' },
+  { importer: `${clientNode}/dist/exec_credential_policy.js`, specifier: 'js-yaml', file: 'no-yaml.ts' },
   {
     importer: `${clientNode}/dist/portforward.js`,
     specifier: './gen/index.js',

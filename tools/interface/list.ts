@@ -1,6 +1,6 @@
 /**
- * Everything that users may rely on, as lines of text, made from the source. `node tools/interface/list.ts` adds the new lines to the list
- * of all releases, with which test/compatibility/interface.slow.test.ts compares later versions.
+ * Everything that users may rely on, as lines of text, made from the source. At a release, `node tools/interface/list.ts` writes
+ * the list with which test/compatibility/interface.slow.test.ts compares the next version.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import type { Argument, Command, Option } from 'commander';
 import { parse } from 'yaml';
 
 import { buildCommandTree } from '../../src/commands/program.ts';
-import { queryParameters } from '../../src/features/read-api/query.ts';
+import { queryParameters } from '../../src/features/read-api/replica/query.ts';
 import { readApiRoot } from '../../src/webhook/replica/names.ts';
 import { exported } from '../../test/project/monitoring/exported.ts';
 import { files, read, root } from '../../test/project/style/tree.ts';
@@ -28,15 +28,8 @@ export function releasedInterface(): PublicInterface {
   return JSON.parse(read(listPath)) as PublicInterface;
 }
 
-export function unionOf(earlier: PublicInterface, later: PublicInterface): PublicInterface {
-  const grown = Object.entries(later).map(
-    ([name, lines]) => [name, [...new Set([...(earlier[name] ?? []), ...lines])]] as const,
-  );
-  return { ...earlier, ...Object.fromEntries(grown) };
-}
-
 export async function publicInterface(): Promise<PublicInterface> {
-  const source = readSource();
+  using source = readSource();
   const crdFiles = [...files('manifests/crds/lockwarden.dev_*.yaml'), 'manifests/components/fences/crd.yaml'];
   const crds = crdFiles.map((path) => parse(read(path)) as Crd);
   return {
@@ -128,6 +121,6 @@ function crdLines({ spec: { scope, names, versions } }: Crd): readonly string[] 
 }
 
 if (import.meta.main) {
-  const list = unionOf(releasedInterface(), await publicInterface());
+  const list = await publicInterface();
   await writeFile(join(root, listPath), `${JSON.stringify(list, null, 2)}\n`);
 }

@@ -2,22 +2,24 @@
  * Every message of the log, with the keys of its lines. A message often reaches the log through parameters and options of other
  * functions (`retry('API server not reached', …)`), so it is followed from there back to the literal.
  */
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
+import { SymbolFlags, type Checker, type Program } from 'typescript/sync';
 
-import { visit } from './source.ts';
+import { visit, type Source } from './source.ts';
 
 const levels: readonly string[] = ['debug', 'info', 'warn', 'error'];
 
 /** Message to keys. Keys that are only known when the program runs are missing. */
-export function logMessages(program: ts.Program): ReadonlyMap<string, ReadonlySet<string>> {
-  const checker = program.getTypeChecker();
-  const sources = new Sources(program);
+export function logMessages({ program, checker }: Source): ReadonlyMap<string, ReadonlySet<string>> {
+  const sources = new Sources(program, checker);
   const found = new Map<string, Set<string>>();
   visit(program, (node) => {
     const [fields, message] = ts.isCallExpression(node) && isLogCall(node) ? node.arguments : [];
     if (fields === undefined || message === undefined) return;
     const type = checker.getTypeAtLocation(fields);
-    const keys = (type.isUnion() ? type.types : [type]).flatMap((each) => checker.getPropertiesOfType(each));
+    const keys = (type.isUnionType() ? type.getTypes() : [type]).flatMap((each) =>
+      checker.getPropertiesOfType(each),
+    );
     for (const text of sources.textsOf(message)) {
       const known = found.get(text) ?? new Set();
       found.set(text, known);
@@ -39,13 +41,13 @@ function isLogCall({ expression }: ts.CallExpression): boolean {
 
 /** Traces the values of parameters, properties and variables. It finds candidates by name, then checks their declarations. */
 class Sources {
-  readonly #checker: ts.TypeChecker;
+  readonly #checker: Checker;
   readonly #calls = new Named<ts.CallExpression | ts.NewExpression>();
   readonly #properties = new Named<ts.PropertyAssignment | ts.ShorthandPropertyAssignment>();
   readonly #assignments = new Named<ts.BinaryExpression>();
 
-  constructor(program: ts.Program) {
-    this.#checker = program.getTypeChecker();
+  constructor(program: Program, checker: Checker) {
+    this.#checker = checker;
     visit(program, (node) => {
       if (ts.isCallExpression(node) || ts.isNewExpression(node)) {
         this.#calls.add(
@@ -61,19 +63,19 @@ class Sources {
   }
 
   /** The string literals that an expression can evaluate to. */
-  textsOf(expression: ts.Expression, seen: ReadonlySet<ts.Node> = new Set()): readonly string[] {
+  textsOf(expression: ts.Node, seen: ReadonlySet<ts.Node> = new Set()): readonly string[] {
     const type = this.#checker.getTypeAtLocation(expression);
-    const types = type.isUnion() ? type.types : [type];
-    const texts = types.flatMap((each) => (each.isStringLiteral() ? [each.value] : []));
+    const types = type.isUnionType() ? type.getTypes() : [type];
+    const texts = types.flatMap((each) => (each.isStringLiteralType() ? [each.value] : []));
     if (texts.length > 0) return texts;
     const origin = this.#declarationOf(expression);
     if (origin === undefined || seen.has(origin)) return [];
     return this.#valuesOf(origin).flatMap((each) => this.textsOf(each, new Set([...seen, origin])));
   }
 
-  #valuesOf(origin: ts.Declaration): readonly ts.Expression[] {
-    if (ts.isParameter(origin)) return this.#argumentsFor(origin);
-    if (ts.isPropertySignature(origin)) return this.#valuesOfProperty(origin);
+  #valuesOf(origin: ts.Declaration): readonly ts.Node[] {
+    if (ts.isParameterDeclaration(origin)) return this.#argumentsFor(origin);
+    if (ts.isPropertySignatureDeclaration(origin)) return this.#valuesOfProperty(origin);
     if (!ts.isVariableDeclaration(origin)) return [];
     const { name, initializer } = origin;
     const assigned = this.#assignments.get(name).map(({ right }) => right);
@@ -85,19 +87,25 @@ class Sources {
     );
   }
 
-  #argumentsFor(parameter: ts.ParameterDeclaration): readonly ts.Expression[] {
+  #argumentsFor(parameter: ts.ParameterDeclaration): readonly ts.Node[] {
     const { parent } = parameter;
+    if (!ts.isSignatureDeclaration(parent)) return [];
     const index = parent.parameters.indexOf(parameter);
-    const named = ts.isConstructorDeclaration(parent) ? parent.parent : parent;
+    const named =
+      ts.isClassLikeDeclaration(parent.parent) && ts.isConstructorDeclaration(parent)
+        ? parent.parent
+        : parent;
     return this.#calls
-      .get(named.name)
-      .filter((call) => this.#checker.getResolvedSignature(call)?.declaration === parent)
+      .get(ts.getNameOfDeclaration(named))
+      .filter((call) => this.#checker.getResolvedSignature(call).declaration?.resolve() === parent)
       .flatMap((call) => call.arguments?.[index] ?? []);
   }
 
-  #valuesOfProperty(property: ts.PropertySignature): readonly ts.Expression[] {
+  #valuesOfProperty(property: ts.PropertySignatureDeclaration): readonly ts.Node[] {
     const isIt = ({ parent, name }: ts.PropertyAssignment | ts.ShorthandPropertyAssignment): boolean =>
-      this.#checker.getContextualType(parent)?.getProperty(name.getText())?.valueDeclaration === property;
+      ts.isObjectLiteralExpression(parent) &&
+      this.#checker.getContextualType(parent)?.getProperty(name.getText())?.valueDeclaration?.resolve() ===
+        property;
     return this.#properties
       .get(property.name)
       .filter(isIt)
@@ -105,19 +113,19 @@ class Sources {
   }
 
   /** The parameter, property or variable whose value an expression is. */
-  #declarationOf(expression: ts.Expression): ts.Declaration | undefined {
+  #declarationOf(expression: ts.Node): ts.Declaration | undefined {
     const of = ts.isElementAccessExpression(expression) ? expression.expression : expression;
     let symbol = ts.isShorthandPropertyAssignment(of.parent)
       ? this.#checker.getShorthandAssignmentValueSymbol(of.parent)
       : this.#checker.getSymbolAtLocation(of);
-    if (symbol !== undefined && (symbol.flags & ts.SymbolFlags.Alias) !== 0) {
+    if (symbol !== undefined && (symbol.flags & SymbolFlags.Alias) !== 0) {
       symbol = this.#checker.getAliasedSymbol(symbol);
     }
-    const declaration = symbol?.valueDeclaration;
+    const declaration = symbol?.valueDeclaration?.resolve();
     if (declaration === undefined || !ts.isBindingElement(declaration)) return declaration;
     // `const { message } = this.#options`
-    const name = (declaration.propertyName ?? declaration.name).getText();
-    return this.#checker.getTypeAtLocation(declaration.parent).getProperty(name)?.valueDeclaration;
+    const name = (declaration.propertyName ?? declaration.name)?.getText() ?? '';
+    return this.#checker.getTypeAtLocation(declaration.parent).getProperty(name)?.valueDeclaration?.resolve();
   }
 }
 

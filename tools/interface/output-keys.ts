@@ -2,9 +2,10 @@
  * The keys of each JSON output and of the read API. They come from the type of the expression that is printed, so the list cannot
  * differ from the code.
  */
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
+import type { Program } from 'typescript/sync';
 
-import { descendants, ownFiles } from './source.ts';
+import { descendants, ownFiles, type Source } from './source.ts';
 import { keysOf } from './type-keys.ts';
 
 /** Each function that prints JSON, as `file function`, with the names of its outputs. A released name must not change. */
@@ -24,20 +25,19 @@ const printers: Readonly<Record<string, readonly string[]>> = {
   'commands/review/list.ts printList': ['review'],
   'commands/review/may-enforce-answer.ts answerMayEnforce': ['review --may-enforce'],
   'commands/review/show.ts runReviewShowCommand': ['review show'],
-  'commands/review/timeline.ts printJson': ['review timeline'],
+  'commands/review/timeline.ts formatTimelineJson': ['review timeline'],
   'commands/status/status.ts runStatusCommand': ['status'],
   'commands/test/report/json.ts jsonReportOf': ['test'],
-  'features/read-api/rejection-stream.ts #write': ['read API, watch'],
+  'features/read-api/replica/rejection-stream.ts #write': ['read API, watch'],
 };
 
 /** Has the present keys, one on each line, so that a new one shows in a diff. */
 export const outputKeysPath = 'test/compatibility/output-keys.txt';
 
-const pages = 'features/read-api/pages.ts';
+const pages = 'features/read-api/replica/pages.ts';
 
 /** Lines such as `locks: .locks[].holder`, sorted. @throws if the source prints JSON in a place that `printers` does not name */
-export function outputKeys(program: ts.Program): readonly string[] {
-  const checker = program.getTypeChecker();
+export function outputKeys({ program, checker }: Source): readonly string[] {
   const lines = [...printedValues(program), ...readApiValues(program)].flatMap(([path, node]) => [
     ...(path.endsWith(' ') ? [] : [path]),
     ...keysOf(checker, checker.getTypeAtLocation(node), path),
@@ -48,7 +48,7 @@ export function outputKeys(program: ts.Program): readonly string[] {
 /** The beginning of an output's lines, and an expression whose keys follow it. */
 type Value = readonly [string, ts.Node];
 
-function printedValues(program: ts.Program): readonly Value[] {
+function printedValues(program: Program): readonly Value[] {
   const calls = ownFiles(program).flatMap(descendants).filter(ts.isCallExpression).filter(printsJson);
   const unknown = calls.map(placeOf).filter((place) => !(place in printers));
   if (unknown.length > 0) {
@@ -71,7 +71,7 @@ function printsJson(call: ts.CallExpression): boolean {
 }
 
 /** The handler sends every answer as an `object`, so these are taken from where they are built. */
-function readApiValues(program: ts.Program): readonly Value[] {
+function readApiValues(program: Program): readonly Value[] {
   const literals = ownFiles(program)
     .filter((file) => fileOf(file).startsWith('features/read-api/'))
     .flatMap(descendants)
@@ -88,18 +88,19 @@ function readApiValues(program: ts.Program): readonly Value[] {
       ...returnedBy(`${pages} listPageOf`).properties.filter((each) => !isItems(each)),
       ...returnedBy(`${pages} ${pageOf}`).properties.filter(isItems),
     ].map((each) => [
-      `read API, ${resource}: ${each.name === undefined ? '' : `.${each.name.getText()}`}`,
+      `read API, ${resource}: ${ts.isSpreadAssignment(each) ? '' : `.${each.name.getText()}`}`,
       ts.isSpreadAssignment(each) ? each.expression : each,
     ]);
   return [
-    ...list('locks', 'lockPage'),
+    // Only a list of rejections has the summary's rows.
+    ...list('locks', 'lockPage').filter(([, node]) => !node.getText().includes('{ saved }')),
     ...list('rejections', 'rejectionPage'),
-    ['read API, errors: ', returnedBy('features/read-api/status-error.ts toStatus')],
+    ['read API, errors: ', returnedBy('features/read-api/replica/status-error.ts toStatus')],
   ];
 }
 
-function isItems({ name }: ts.ObjectLiteralElementLike): boolean {
-  return name?.getText() === 'items';
+function isItems(property: ts.ObjectLiteralElementLike): boolean {
+  return ts.getNameOfDeclaration(property)?.getText() === 'items';
 }
 
 /** The file, and the outermost function, method or constant around a node. */

@@ -1,51 +1,49 @@
-/**
- * Loads the source with TypeScript. Of the dependencies it reads only zod and Node's types, from which public types are inferred. The
- * others would take most of the time.
- */
-import { globSync } from 'node:fs';
+/** Loads the source with TypeScript, whose compiler runs as a child process. */
 import { join } from 'node:path';
 
-import ts from 'typescript';
+import type * as ts from 'typescript/ast';
+import { createFileSystemLayer } from 'typescript/fs';
+import { API, ModuleKind, ScriptTarget, type Checker, type Program } from 'typescript/sync';
 
-import { root } from '../../test/project/style/tree.ts';
+import { files, read, root } from '../../test/project/style/tree.ts';
 
-/** Reads all files of a checkout's `src`. */
-export function readSource(checkout = root): ts.Program {
-  const options: ts.CompilerOptions = {
-    target: ts.ScriptTarget.ES2024,
-    module: ts.ModuleKind.NodeNext,
+/** The compiler ends when this is disposed of, or else when Node exits. */
+export interface Source extends Disposable {
+  readonly program: Program;
+  readonly checker: Checker;
+}
+
+/** Reads all files of `src`. */
+export function readSource(): Source {
+  const texts = files('src/**/*.ts').map((path) => [join(root, path), inferringObjects(read(path))] as const);
+  const compilerOptions = {
+    target: ScriptTarget.ES2026,
+    module: ModuleKind.NodeNext,
     allowImportingTsExtensions: true,
     noEmit: true,
     strict: true,
     types: ['node'],
-    typeRoots: [join(checkout, 'node_modules/@types')],
   };
-  const host = ts.createCompilerHost(options);
-  host.readFile = (path) => inferringObjects(ts.sys.readFile(path));
-  host.resolveModuleNameLiterals = (literals, from) =>
-    literals.map(({ text }) =>
-      text.startsWith('.') || text === 'zod'
-        ? ts.resolveModuleName(text, from, options, host)
-        : { resolvedModule: undefined },
-    );
-  const paths = globSync('src/**/*.ts', { cwd: checkout })
-    .sort()
-    .map((path) => join(checkout, path));
-  return ts.createProgram(paths, options, host);
+  const api = new API({ cwd: root });
+  const [program] = api.createSnapshot({
+    fileSystem: createFileSystemLayer(texts),
+    createPrograms: [{ rootFiles: texts.map(([path]) => path), compilerOptions }],
+  }).operation.createdPrograms;
+  return { program, checker: program.getProject().checker, [Symbol.dispose]: () => api.close() };
 }
 
 /** Drops the return type `object` from functions, so that TypeScript infers which keys they return. */
-function inferringObjects(text: string | undefined): string | undefined {
-  return text?.replaceAll('): object {', ') {');
+function inferringObjects(text: string): string {
+  return text.replaceAll('): object {', ') {');
 }
 
-/** Its files, without TypeScript's own declarations. */
-export function ownFiles(program: ts.Program): readonly ts.SourceFile[] {
-  return program.getSourceFiles().filter(({ isDeclarationFile }) => !isDeclarationFile);
+/** The files of `src`, without TypeScript's declarations and those of the dependencies. */
+export function ownFiles(program: Program): readonly ts.SourceFile[] {
+  return program.getRootFileNames().flatMap((name) => program.getSourceFile(name) ?? []);
 }
 
 /** Calls `visitor` for each node of the source. */
-export function visit(program: ts.Program, visitor: (node: ts.Node) => void): void {
+export function visit(program: Program, visitor: (node: ts.Node) => void): void {
   for (const file of ownFiles(program)) for (const node of descendants(file)) visitor(node);
 }
 
@@ -54,7 +52,7 @@ export function descendants(top: ts.Node): readonly ts.Node[] {
   const nodes: ts.Node[] = [];
   const descend = (node: ts.Node): void => {
     nodes.push(node);
-    ts.forEachChild(node, descend);
+    node.forEachChild(descend);
   };
   descend(top);
   return nodes;

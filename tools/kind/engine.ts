@@ -1,7 +1,7 @@
 /**
  * Finds a Docker engine: a running one, or one that a lab starts on machines without a container registry.
  *
- * A lab is a program. `LAB up nodejs` starts an engine with a kind node image and a Node.js base image. `LAB env` prints shell code that
+ * A lab is a program. `LAB up nodejs` starts an engine with a kind node image and a Debian image. `LAB env` prints shell code that
  * exports the variables for reaching it.
  */
 import { access, constants } from 'node:fs/promises';
@@ -28,8 +28,10 @@ interface Settings {
   readonly onLab: (lab: string) => Promise<void>;
 }
 
+/** Stands in for the official Node image in a lab. `buildImages` makes it from the lab's Debian. */
+export const labBase = 'localhost/lockwarden-node:current';
 /** The names of a lab's images. */
-export const labBase = 'localhost/node:24';
+export const labDebian = 'localhost/debian:bookworm-slim';
 const labNodeImages = 'kindlab/node';
 
 /** The first start of a lab takes about 15 minutes. @throws LockwardenError `ToolMissing`, `ToolFailed` */

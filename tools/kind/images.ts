@@ -3,7 +3,7 @@ import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pinnedBase } from '../image/dockerfile.ts';
 import { buildArguments, buildProgram, manifest, programFolder } from '../image/program.ts';
-import { root, run, type Engine } from './engine.ts';
+import { labBase, labDebian, root, run, type Engine } from './engine.ts';
 import { stateFolder } from './state.ts';
 import { buildGoProgramIfNotCached } from '../go-program.ts';
 
@@ -17,6 +17,7 @@ export const images = {
 /** The program is built outside the container, which may have no network. */
 export async function buildImages({ env, base }: Engine): Promise<void> {
   await buildProgram(join(root, programFolder));
+  if (base === labBase) await buildLabBase(env);
   const { version } = manifest();
   const BASE = base ?? pinnedBase();
   const bases = { BASE, BUILDER: env['BUILDER'] ?? BASE };
@@ -28,6 +29,22 @@ export async function buildImages({ env, base }: Engine): Promise<void> {
     await run('docker', ['build', ...args, '--tag', image, root], env);
   }
   await buildElector(env);
+}
+
+/** The lab's Debian with the Node that runs this script, and with its libatomic, which a minimal Debian lacks. */
+async function buildLabBase(env: NodeJS.ProcessEnv): Promise<void> {
+  const { sharedObjects } = process.report.getReport() as { sharedObjects: readonly string[] };
+  const libatomic = sharedObjects.find((path) => path.endsWith('/libatomic.so.1'));
+  if (libatomic === undefined) throw new Error(`${process.execPath} has not loaded libatomic`);
+  const context = join(stateFolder, 'node');
+  await mkdir(context, { recursive: true });
+  await copyFile(process.execPath, join(context, 'node'));
+  await copyFile(libatomic, join(context, 'libatomic.so.1'));
+  await writeFile(
+    join(context, 'Dockerfile'),
+    `FROM ${labDebian}\nCOPY libatomic.so.1 /usr/lib/\nCOPY node /usr/local/bin/\nRUN node --version\n`,
+  );
+  await run('docker', ['build', '--tag', labBase, context], env);
 }
 
 const clients = [

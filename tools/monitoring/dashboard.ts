@@ -73,16 +73,16 @@ const rows: readonly Row[] = [
     panels: [
       graph(
         'Rejections by reason',
-        'Each reason is a clause of docs/semantics.md.',
+        'Each reason is a clause of docs/reference/rules.md.',
         'cps',
         query(
-          `sum by (reason) (rate(lockwarden_admission_decisions_total{outcome="Deny", ${selector}}[$__rate_interval])) > 0`,
+          `sum by (reason) (rate(lockwarden_rejections_total{${selector}}[$__rate_interval])) > 0`,
           '{{reason}}',
         ),
       ),
       graph(
         'Warnings and audited writes',
-        'Writes that a stricter policy would reject.',
+        'Writes that a stricter policy would reject, with dry runs such as those of a team’s `lockwarden status`.',
         'cps',
         query(
           `sum by (reason, enforcement) (rate(lockwarden_admission_decisions_total{enforcement=~"Warn|Audit", ${selector}}[$__rate_interval])) > 0`,

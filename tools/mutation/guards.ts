@@ -1,7 +1,7 @@
 /** Breaks each guard in turn, and lists those for which no unit test fails. */
-import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { execaSync } from 'execa';
 import { Command } from 'commander';
 import { files } from '../../test/project/style/tree.ts';
 import { findGuards, type Guard } from './guards/find.ts';
@@ -11,7 +11,7 @@ const foundFile = 'reports/guards-found.txt';
 
 /** Returns the guards of a file that begin in a line which is new or changed since the commit. */
 function guardsSince(commit: string, file: string): readonly Guard[] {
-  const diff = execFileSync('git', ['diff', '--unified=0', commit, '--', file], { encoding: 'utf8' });
+  const diff = execaSync('git', ['diff', '--unified=0', commit, '--', file]).stdout;
   const hunks = [...diff.matchAll(/^@@ \S+ \+(\d+)(?:,(\d+))?/gm)];
   if (hunks.length === 0) return [];
   return findGuards(file).filter(({ line }) =>
@@ -47,13 +47,13 @@ const guards = files(sources).flatMap((file) =>
 mkdirSync('reports', { recursive: true });
 (resume ? appendFileSync : writeFileSync)(foundFile, '');
 writeFileSync(toTry, JSON.stringify(notFound(guards)));
-const { status } = spawnSync(
+const { failed } = execaSync(
   process.execPath,
   ['node_modules/vitest/vitest.mjs', 'run', '--config=tools/mutation/guards/vitest.config.ts', ...tests],
-  { stdio: ['ignore', 2, 2], env: { ...process.env, GUARDS_TO_TRY: toTry, GUARDS_FOUND: foundFile } },
+  { stdio: ['ignore', 2, 2], env: { GUARDS_TO_TRY: toTry, GUARDS_FOUND: foundFile }, reject: false },
 );
 
 const missed = notFound(guards);
 for (const { file, line, id } of missed) console.log(id.replace(file, `${file}:${line}`));
 console.log(`The tests found ${guards.length - missed.length} of ${guards.length} bugs.`);
-if (status !== 0) command.error('The test run failed, so some tests may not have been tried.');
+if (failed) command.error('The test run failed, so some tests may not have been tried.');

@@ -67,17 +67,19 @@ export interface Line {
 /** The code that the searches and the simulation run, by the names that `--in` takes. */
 export const areas: Readonly<Record<string, readonly string[]>> = {
   core: ['src/core/**/*.ts'],
-  judge: ['src/webhook/judge/*.ts', 'src/features/{lint/policy-review,lockouts/lockout}.ts'],
-  claims: ['src/features/protection/*.ts'],
-  failover: ['src/features/failover/*.ts'],
-  'stand-in': ['src/{features/stand-in,webhook/heartbeat}/*.ts'],
+  judge: ['src/webhook/judge/*.ts', 'src/features/{lint/replica/policy-review,lockouts/lockout}.ts'],
+  claims: ['src/features/protection/**/*.ts'],
+  failover: ['src/features/failover/**/*.ts'],
+  'stand-in': ['src/{features/stand-in,webhook/heartbeat}/**/*.ts'],
   election: ['src/election/*.ts'],
   certificates: ['src/certificates/*.ts'],
   serve: [
     'src/webhook/*.ts',
     'src/webhook/{canary,facts,policies,replica}/*.ts',
-    'src/features/{bypasses,diagnosis/incidents,diagnosis/warnings,policy-conditions,summary}/*.ts',
-    'src/features/{fences/fence-leases,lint/policy-checks,lint/service-accounts,lockouts/reporter}.ts',
+    'src/diagnosis/replica/**/*.ts',
+    'src/features/{bypasses,policy-conditions,summary}/**/*.ts',
+    'src/features/*/replica/{fence-leases,policy-checks,service-accounts}.ts',
+    'src/features/lockouts/replica/reporter.ts',
   ],
 };
 

@@ -2,11 +2,10 @@
  * `npm run test:oldest`: the integration tests on the oldest Kubernetes that lockwarden supports, whose kube-apiserver is built
  * from Go modules, once. Arguments go to vitest: `npm run test:oldest -- test/integration/serve.test.ts`.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { execa } from 'execa';
 import { messageOf } from '../../src/runtime/errors.ts';
 import { ensureCacheEntry } from '../../src/sandbox/cache-entry.ts';
 import { cacheFolder } from '../../src/sandbox/cache-folder.ts';
@@ -47,12 +46,12 @@ async function assets(progress: ProgressSink): Promise<string> {
 
 async function run(folder: string, args: readonly string[]): Promise<number> {
   const projects = ['--project', 'smoke', '--project', 'integration'];
-  const child = spawn('vitest', ['run', ...projects, ...args], {
+  const { exitCode } = await execa('vitest', ['run', ...projects, ...args], {
     stdio: 'inherit',
-    env: { ...process.env, KUBEBUILDER_ASSETS: folder },
+    env: { KUBEBUILDER_ASSETS: folder },
+    reject: false,
   });
-  const [code] = (await once(child, 'exit')) as [number | null];
-  return code ?? 1;
+  return exitCode ?? 1;
 }
 
 const shown = showProgress(process.stdout);

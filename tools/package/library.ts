@@ -1,7 +1,7 @@
 /** Builds the elector, bundled, with its types: for `@lockwarden/election` and `lockwarden/election`, which are the same. */
-import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { execaSync } from 'execa';
 import { build } from 'esbuild';
 import { root } from '../image/bundle.ts';
 
@@ -16,12 +16,12 @@ export async function buildLibrary(): Promise<string> {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node22',
+    target: 'node26',
     logLevel: 'warning',
   });
   const tsc = join(root, 'node_modules/typescript/bin/tsc');
   const args = [tsc, '-p', join(root, 'tsconfig.build.json')];
-  execFileSync(process.execPath, args, { stdio: 'inherit' });
+  execaSync(process.execPath, args, { stdio: 'inherit' });
   return folder;
 }
 

@@ -1,42 +1,23 @@
 // npm runs this when it installs lockwarden from a git address, and runs nothing else then, so the program is built here. It also
-// runs this after `npm ci` in a checkout, which works without a build. Plain JavaScript, because any Node may run it.
+// runs this after `npm ci` in a checkout, which works without a build.
 import { execSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { relative } from 'node:path';
+import '../../bin/require-node.js';
 
 const { INIT_CWD = process.cwd(), _PACOTE_NO_PREPARE_: isInstallingForTheBuild } = process.env;
 // The npm that runs this script passes on its own settings, which may be those of a global installation.
 const here = '--global=false --location=project --prefix=.';
-// npm 11 also passes on `allow-scripts`, and then refuses it in a project. The commands below run no scripts anyway.
+// npm also passes on `allow-scripts`, and then refuses it in a project. The commands below run no scripts anyway.
 for (const name of Object.keys(process.env))
   if (/^npm_config_allow[-_]scripts$/i.test(name)) Reflect.deleteProperty(process.env, name);
 const isCheckout = !relative(process.cwd(), INIT_CWD).startsWith('..');
-
-const ownNode = 'node_modules/.bin/node';
 
 /** @param {string} message */
 function fail(message) {
   console.error(`lockwarden: ${message}`);
   process.exit(1);
 }
-
-/** npm 10 links the checkout's Node, and deletes the link with the packages of the other systems, which name the same command. */
-function linkOwnNode() {
-  if (existsSync('node_modules') && !existsSync(ownNode))
-    execSync(`npm rebuild ${here} --silent --ignore-scripts`, { stdio: 'inherit' });
-}
-
-function nodeForTheBuild() {
-  if (process.features.typescript) return process.execPath;
-  linkOwnNode();
-  if (spawnSync(ownNode, ['--version']).status !== 0)
-    fail(
-      `Node ${process.versions.node} is too old, and npm got no newer one that runs here; install Node 24`,
-    );
-  return ownNode;
-}
-
-linkOwnNode();
 
 const isGlobal = process.env['npm_config_global'] === 'true';
 // With this flag, npm installs a packed copy of a checkout or a clone. Without it, npm links to the folder.
@@ -53,5 +34,5 @@ if (needsBuild && !isInstallingForTheBuild) {
   if (!existsSync('node_modules/esbuild'))
     execSync(`npm ci ${here} --include=dev --include=optional --ignore-scripts`, { stdio: 'inherit' });
   process.exitCode =
-    spawnSync(nodeForTheBuild(), ['tools/package/build.ts'], { stdio: 'inherit' }).status ?? 1;
+    spawnSync(process.execPath, ['tools/package/build.ts'], { stdio: 'inherit' }).status ?? 1;
 }

@@ -1,10 +1,11 @@
 /** The image and the chart of a release. They are made in a registry on loopback, so that they can be checked before they are pushed. */
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { execaSync } from 'execa';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
+import { unpackArchive } from '../archive.ts';
 import { architectures, imagesIn, pushImage } from '../image/push.ts';
 import { outputOf, run } from '../run.ts';
 import { otherContent, releaseFiles } from './release.ts';
@@ -23,7 +24,7 @@ const kinds = ['image', 'chart'] as const;
 export function stage(folder: string, host: string): Artefacts {
   const program = mkdtempSync(join(tmpdir(), 'lockwarden-program-'));
   try {
-    run('tar', ['-xpzf', join(folder, releaseFiles.program), '-C', program]);
+    unpackArchive(join(folder, releaseFiles.program), program);
     const { index, images } = pushImage({
       program,
       repository: `${host}/${paths.image}`,
@@ -85,8 +86,8 @@ export function tagWithVersion(artefacts: Artefacts): void {
 /** The reference by digest of this version, or null. @throws Error if the registry does not say */
 export function publishedAs(repository: string): string | null {
   const reference = `${repository}:${ownVersion()}`;
-  const { status, stderr } = spawnSync('crane', ['manifest', reference], { encoding: 'utf8' });
-  if (status === 0) return pinned(reference);
+  const { failed, stderr } = execaSync('crane', ['manifest', reference], { reject: false });
+  if (!failed) return pinned(reference);
   // A registry may deny what it does not have. If the denial is real, the first push fails too.
   // SOURCE: https://github.com/opencontainers/distribution-spec/blob/v1.1.1/spec.md#error-codes
   if (/\b(?:MANIFEST_UNKNOWN|NAME_UNKNOWN|DENIED)\b/.test(stderr)) return null;

@@ -3,7 +3,7 @@
  * https://nodejs.org/dist/index.json. Scanners of packages miss Node, because neither Debian nor npm installs it in the image.
  */
 import { readFileSync } from 'node:fs';
-import { nodeBuilds } from '../package/node-builds.ts';
+import { nodeBuilds } from './node-builds.ts';
 
 /** An entry of Node's index, with a version such as `v24.1.0`. */
 export interface NodeRelease {

@@ -1,12 +1,12 @@
 /** `npm run release`: writes every file of a release to `build/release`, with checksums. README.md in this folder says where each goes. */
-import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ownVersion } from '../../src/runtime/version.ts';
-import { rewriteArchive, writeArchive } from '../archive.ts';
+import { packPaths, rewriteArchive, writeArchive } from '../archive.ts';
 import { findHome } from '../home.ts';
 import { root } from '../image/bundle.ts';
 import { buildProgram, programFolder } from '../image/program.ts';
+import { run } from '../run.ts';
 import { checksumsName, checksumsOf } from './checksums.ts';
 import { buildExecutables } from './executables.ts';
 import { krewManifest } from './krew.ts';
@@ -22,15 +22,11 @@ const home = findHome();
 const name = `lockwarden-${ownVersion()}`;
 const at = (file: string): string => join(release, file);
 
-function run(command: string, args: readonly string[], cwd = root): void {
-  execFileSync(command, args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] });
-}
-
 rmSync(release, { recursive: true, force: true });
 mkdirSync(release, { recursive: true });
 
-run('npm', ['pack', '--silent', '--pack-destination', release]);
-run('npm', ['pack', '--silent', '--pack-destination', release], join(root, 'packages/election'));
+for (const cwd of [root, join(root, 'packages/election')])
+  run('npm', ['pack', '--silent', '--pack-destination', release], { cwd, isCaptured: true });
 
 const program = join(root, programFolder);
 await buildProgram(program);
@@ -38,8 +34,8 @@ cpSync(join(program, 'sbom.cdx.json'), at(`${name}.cdx.json`));
 writeArchive(program, at(releaseFiles.program));
 
 // Components refer to the policies and certificates beside the manifests.
-run('tar', ['-czf', at(releaseFiles.manifests), 'manifests', 'policies', 'certs/cert-manager', 'LICENSE']);
-run('tar', ['-czf', at(releaseFiles.chart), '-C', 'charts', 'lockwarden']);
+packPaths(root, ['manifests', 'policies', 'certs/cert-manager', 'LICENSE'], at(releaseFiles.manifests));
+packPaths(join(root, 'charts'), ['lockwarden'], at(releaseFiles.chart));
 for (const file of [releaseFiles.command, releaseFiles.manifests, releaseFiles.chart]) {
   rewriteArchive(at(file), at(file), (folder) => {
     if (home !== null) nameManifests(folder, home);

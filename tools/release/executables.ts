@@ -1,13 +1,14 @@
 /** Builds archives that need no Node installation: a single executable application and its data files. */
-import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { execaSync } from 'execa';
+import { packPaths, unpackArchive } from '../archive.ts';
 import { findHome } from '../home.ts';
 import { bundle, root } from '../image/bundle.ts';
 import { programFolder } from '../image/program.ts';
 import { buildReplica } from '../package/replica.ts';
-import { nodeBuilds, type NodeBuild } from '../package/node-builds.ts';
+import { nodeBuilds, type NodeBuild } from './node-builds.ts';
 import { run } from '../run.ts';
 import { integrityOf } from './checksums.ts';
 import { nameManifests, namePages } from './names.ts';
@@ -38,7 +39,6 @@ export async function buildExecutables(release: string, name: string): Promise<r
   try {
     await bundle(work, { isOneFile: true });
     await buildReplica(join(work, 'dist'));
-    const blob = writeBlob(work);
     return executableNodes()
       .filter(({ os }) => os === 'linux' || process.platform === 'darwin')
       .flatMap((node) => {
@@ -49,7 +49,7 @@ export async function buildExecutables(release: string, name: string): Promise<r
           );
           return [];
         }
-        return [archive({ ...node, nodeFolder, blob, work, release, name })];
+        return [archive({ ...node, nodeFolder, work, release, name })];
       });
   } finally {
     rmSync(work, { recursive: true });
@@ -82,12 +82,8 @@ function nodeOf(build: NodeBuild, work: string): string | null {
   if (name === `node-${process.platform}-${process.arch}`) return join(root, 'node_modules', name);
   const folder = join(work, name);
   mkdirSync(folder);
-  try {
-    const pack = ['pack', '--silent', '--prefer-offline', '--pack-destination', folder, `${name}@${version}`];
-    execFileSync('npm', pack, { stdio: 'ignore' });
-  } catch {
-    return null;
-  }
+  const pack = ['pack', '--silent', '--prefer-offline', '--pack-destination', folder, `${name}@${version}`];
+  if (execaSync('npm', pack, { stdio: 'ignore', reject: false }).failed) return null;
   return unpackNode(build, join(folder, readdirSync(folder)[0] ?? ''));
 }
 
@@ -100,39 +96,35 @@ export function unpackNode({ name, version, integrity }: NodeBuild, file: string
   if (integrityOf(file) !== integrity)
     throw new Error(`the registry’s ${name}@${version} does not have the digest in package-lock.json`);
   const folder = dirname(file);
-  execFileSync('tar', ['-xzf', file, '-C', folder]);
+  unpackArchive(file, folder);
   return join(folder, 'package');
 }
 
-/** Writes the bundle in the form that Node reads from its own executable. SOURCE: https://nodejs.org/docs/latest-v24.x/api/single-executable-applications.html */
-function writeBlob(work: string): string {
+/** Writes a copy of Node that runs the bundle in `work`. SOURCE: https://nodejs.org/docs/latest-v26.x/api/single-executable-applications.html */
+function writeExecutable(nodeFolder: string, work: string, output: string): void {
   const config = join(work, 'sea.json');
-  const files = { main: join(work, 'lockwarden.js'), output: join(work, 'sea.blob') };
-  writeFileSync(config, JSON.stringify({ ...files, disableExperimentalSEAWarning: true }));
-  run(process.execPath, ['--experimental-sea-config', config]);
-  return files.output;
+  const files = { main: join(work, 'lockwarden.js'), executable: join(nodeFolder, 'bin/node'), output };
+  mkdirSync(dirname(output), { recursive: true });
+  writeFileSync(
+    config,
+    JSON.stringify({ ...files, mainFormat: 'module', disableExperimentalSEAWarning: true }),
+  );
+  run(process.execPath, ['--build-sea', config]);
 }
 
-function inject(blob: string, executable: string, os: string): void {
-  const fuse = '--sentinel-fuse=NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
-  if (os === 'darwin') run('codesign', ['--remove-signature', executable]);
-  run('postject', [executable, 'NODE_SEA_BLOB', blob, fuse, '--macho-segment-name=NODE_SEA']);
-  if (os === 'darwin') run('codesign', ['--sign', '-', executable]);
-}
-
-/** Copies Node's binary into an archive's folder, with its licence, which covers V8, OpenSSL and ICU too and must accompany every copy. */
-export function copyNode(nodeFolder: string, folder: string): string {
-  const executable = join(folder, 'bin/lockwarden');
-  cpSync(join(nodeFolder, 'bin/node'), executable);
+/** Copies Node's licence into an archive's folder. It covers V8, OpenSSL and ICU too, and must accompany every copy of Node. */
+export function copyNodeLicence(nodeFolder: string, folder: string): void {
   cpSync(join(nodeFolder, 'LICENSE'), join(folder, 'NODE_LICENSE'));
-  return executable;
 }
 
-function archive(parts: Node & Record<'nodeFolder' | 'blob' | 'work' | 'release' | 'name', string>): Archive {
-  const { os, arch, build, nodeFolder, blob, work, release, name } = parts;
+function archive(parts: Node & Record<'nodeFolder' | 'work' | 'release' | 'name', string>): Archive {
+  const { os, arch, build, nodeFolder, work, release, name } = parts;
   const top = `${name}-${os}-${arch}`;
   const folder = join(work, top);
-  inject(blob, copyNode(nodeFolder, folder), os);
+  const executable = join(folder, 'bin/lockwarden');
+  writeExecutable(nodeFolder, work, executable);
+  if (os === 'darwin') run('codesign', ['--sign', '-', '--force', executable]);
+  copyNodeLicence(nodeFolder, folder);
   for (const path of dataFiles) cpSync(join(root, path), join(folder, path), { recursive: true });
   // For `lockwarden install`.
   cpSync(join(work, 'dist'), join(folder, 'dist'), {
@@ -148,7 +140,7 @@ function archive(parts: Node & Record<'nodeFolder' | 'blob' | 'work' | 'release'
     cpSync(join(root, programFolder, file), join(folder, file));
   writeFileSync(join(folder, 'sbom.cdx.json'), billWithNode(build.version));
   const path = join(release, `${top}.tar.gz`);
-  execFileSync('tar', ['-czf', path, '-C', work, top]);
+  packPaths(work, [top], path);
   return { os, arch, path };
 }
 

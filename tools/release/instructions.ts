@@ -41,7 +41,7 @@ export function manifestHeader(home: Home): string {
   return [
     `Installs lockwarden ${ownVersion()} cluster-wide. Applied by itself, this file enforces at once. To begin audit-only:`,
     ...kubectlSteps(home).map((step) => `  ${step}`),
-    `To enforce, or to upgrade, see ${fileUrl(home, 'docs/install-options.md#from-a-release')}`,
+    `To enforce, or to upgrade, see ${fileUrl(home, 'docs/reference/installation.md#from-a-release')}`,
   ]
     .map((line) => `# ${line}`)
     .join('\n');
@@ -53,7 +53,7 @@ export function instructions(home: Home): string {
   const link = (text: string, path: string): string => `[${text}](${fileUrl(home, path)})`;
   return `## Install
 
-The command \`lockwarden\` needs Node 20 or later, on Linux or macOS.${downloadStep(home, command)} If npm fails with \`EEXIST\`, remove the command that you have built yourself, with \`npm uninstall --global lockwarden\`.
+The command \`lockwarden\` needs Node 26 or later, on Linux or macOS.${downloadStep(home, command)} If npm fails with \`EEXIST\`, remove the command that you have built yourself, with \`npm uninstall --global lockwarden\`.
 
 \`\`\`sh
 ${commandSteps(home).join('\n')}
@@ -79,7 +79,7 @@ With kubectl, which would enforce at once without the label:
 ${kubectlSteps(home).join('\n')}
 \`\`\`
 
-Check the result with \`lockwarden status --wait\`. The ${link('manual', 'docs/install-options.md#from-a-release')} says how to enforce, and what a private repository needs. If lockwarden is already installed, ${link('upgrade', 'docs/upgrade.md')} instead.
+Check the result with \`lockwarden status --wait\`. The ${link('manual', 'docs/reference/installation.md#from-a-release')} says how to enforce, and what a private repository needs. If lockwarden is already installed, ${link('upgrade', 'docs/install.md#upgrade')} instead.
 `;
 }
 

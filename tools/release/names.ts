@@ -1,7 +1,7 @@
 /** Puts the names of a release's home into files of the checkout, which have only placeholders. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { placeholderDigest, placeholderRepository } from '../../src/inspect/cluster/no-image.ts';
+import { placeholderDigest, placeholderRepository } from '../../src/inspect/cluster/checks/no-image.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { chartOf, fileUrl, type Home } from '../home.ts';
 import { downloadStep, manifestHeader, packageReadme, packageSpec } from './instructions.ts';

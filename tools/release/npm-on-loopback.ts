@@ -1,9 +1,8 @@
 /** An empty npm registry for a rehearsal. It knows no trusted publishers, so anybody may publish. */
-import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts, loopbackAddress } from '../../src/sandbox/free-port.ts';
-import { untilServing } from '../image/registry.ts';
+import { startServer } from '../image/registry.ts';
 import { run } from '../run.ts';
 import type { NpmRegistry } from './npm.ts';
 
@@ -35,16 +34,14 @@ export async function startNpmRegistry(folder: string, scope: string): Promise<L
   // npm publishes nothing without a token.
   writeFileSync(npmrc, `//${host}/:_authToken=rehearsal\n`);
   const program = join(folder, 'node_modules/.bin/verdaccio');
-  const child = spawn(process.execPath, [program, `--config=${config}`, `--listen=${host}`], {
-    stdio: 'ignore',
-  });
-  await untilServing(child, `http://${host}/-/ping`);
+  const args = [program, `--config=${config}`, `--listen=${host}`];
+  const stop = await startServer(process.execPath, args, `http://${host}/-/ping`);
   const scopeFlag = `--${scope}:registry=http://${host}`;
   return {
     // Without the user's own file, no setting or login can lead to a real registry.
     flags: [`--userconfig=${npmrc}`, `--registry=http://${host}`, scopeFlag],
     scopeFlag,
     checkPublisher: () => Promise.resolve(),
-    stop: () => void child.kill(),
+    stop,
   };
 }

@@ -1,8 +1,8 @@
 /** The packages of a release on an npm registry. */
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { execaSync } from 'execa';
 import { parseJson, textAt } from '../../src/core/locks/json.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { run } from '../run.ts';
@@ -89,11 +89,11 @@ function exists(name: string, flags: readonly string[]): boolean {
 /** Null if the package or the version does not exist. @throws Error if the registry does not say */
 function view(spec: string, field: string, flags: readonly string[]): string | null {
   const args = ['view', spec, field, '--json', '--prefer-online', ...flags];
-  const { status, stdout, stderr } = spawnSync('npm', args, { encoding: 'utf8' });
+  const { failed, stdout, stderr } = execaSync('npm', args, { reject: false });
   const answer = parseJson(stdout);
   if (textAt(answer, 'error', 'code') === 'E404') return null;
   const value: unknown = [answer].flat()[0];
-  if (status !== 0 || typeof value !== 'string')
+  if (failed || typeof value !== 'string')
     throw new Error(`npm cannot tell whether ${spec} exists:\n${stderr}`);
   return value;
 }

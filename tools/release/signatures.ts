@@ -2,7 +2,7 @@
 import type { Home } from '../home.ts';
 import { outputOf, run } from '../run.ts';
 
-/** SECURITY.md asks for 3.0.5 or later, which conda-forge does not have. Go builds it once, and checks it against its checksum database. */
+/** tools/release/README.md asks for 3.0.5 or later, which conda-forge does not have. Go builds it once, and checks it against its checksum database. */
 const cosign = ['run', 'github.com/sigstore/cosign/v3/cmd/cosign@v3.1.1'];
 
 /** The flags of cosign that choose the identity. */

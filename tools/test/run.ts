@@ -2,19 +2,17 @@
  * `npm test`, and with `--all`, `npm run test:all`. Lint and types are checked while the tests run, and a failure of one does not hide
  * the others. Further arguments go to vitest. If they name files, those run instead of the usual ones.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { execa } from 'execa';
 import { parseCLI } from 'vitest/node';
 import { messageOf } from '../../src/runtime/errors.ts';
 import { findGo } from '../../src/sandbox/go-program.ts';
 import { clientGo } from '../../test/support/control-plane.ts';
 
 async function passes(command: string, args: readonly string[], env = {}): Promise<boolean> {
-  const child = spawn(command, args, { stdio: 'inherit', env: { ...process.env, ...env } });
-  const [code] = (await once(child, 'exit')) as [number | null];
-  return code === 0;
+  const { failed } = await execa(command, args, { stdio: 'inherit', env, reject: false });
+  return !failed;
 }
 
 /** Half of the slow suites run client-go, Helm, kustomize or promtool. */

@@ -2,9 +2,9 @@
  * `npm run trials`: the repetitions and long waits that CI leaves out, and the property tests with a new seed. The argument `local`,
  * `clients` or `kind` runs only that part.
  */
-import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
+import { execaSync } from 'execa';
 import { seed as givenSeed, seedMax } from '../../test/support/seed.ts';
 import { trialFiles } from './trial-files.ts';
 
@@ -17,7 +17,7 @@ const env = {
 };
 
 function passes(command: string, ...args: readonly string[]): boolean {
-  return spawnSync(command, args, { stdio: 'inherit', env }).status === 0;
+  return !execaSync(command, args, { stdio: 'inherit', env, reject: false }).failed;
 }
 
 const script = (name: string, ...args: readonly string[]): boolean =>

@@ -423,7 +423,7 @@ data:
           "id": 13,
           "type": "timeseries",
           "title": "Rejections by reason",
-          "description": "Each reason is a clause of docs/semantics.md.",
+          "description": "Each reason is a clause of docs/reference/rules.md.",
           "gridPos": { "x": 0, "y": 10, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
@@ -431,7 +431,7 @@ data:
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum by (reason) (rate(lockwarden_admission_decisions_total{outcome=\"Deny\", job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
+              "expr": "sum by (reason) (rate(lockwarden_rejections_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
               "legendFormat": "{{ "{{" }}reason}}"
             }
           ]
@@ -440,7 +440,7 @@ data:
           "id": 14,
           "type": "timeseries",
           "title": "Warnings and audited writes",
-          "description": "Writes that a stricter policy would reject.",
+          "description": "Writes that a stricter policy would reject, with dry runs such as those of a team’s `lockwarden status`.",
           "gridPos": { "x": 8, "y": 10, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },

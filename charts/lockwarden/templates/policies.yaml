@@ -46,25 +46,11 @@ it would delete the policy. Such a policy gets the annotations in $kept, until i
 {{- $found := get $stored $key | default dict }}
 {{- $_ := unset $stored $key }}
 {{- $has := dig "metadata" "annotations" dict $found }}
-{{- $method := include "lockwarden.applyMethod" (list $ $found) }}
-{{- /* Earlier charts did not mark them. Only server-side apply removes the hook's annotation when it adopts a policy. */}}
-{{- $needsMark := and (hasKey $has "helm.sh/hook") (not (hasKey $has "helm.sh/resource-policy")) (or (eq $method "server") (eq $.Release.Revision 2)) }}
-{{- if and $needsMark (eq $method "client") }}
-{{- /*
-Helm writes nothing to a custom resource that it adopts on the client's side, so a hook replaces the policy. A temporary copy comes first: it
-covers the gap, and an invalid spec stops the upgrade before anything is deleted.
-*/}}
-{{- $copy := merge (dict "name" (print "lockwarden-upgrade-" (sha256sum .name | trunc 8))) . }}
----
-{{ include "lockwarden.policy" (list $kind $copy (dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) }}
----
-{{ include "lockwarden.policy" (list $kind . (merge (dict "helm.sh/hook" "pre-upgrade") $kept $ownership)) }}
-{{- end }}
 ---
 {{- if $lacksCrd }}
 {{- /* Helm skips charts/crds in a dry run, in an upgrade and with --skip-crds, and rejects a release with an unknown kind. */}}
 {{ include "lockwarden.policy" (list $kind . (merge (dict "helm.sh/hook" "post-install,post-upgrade") $kept $ownership)) }}
-{{- else if or $needsMark (hasKey $has $mark) }}
+{{- else if hasKey $has $mark }}
 {{- /* `helm uninstall` does not look for `keep` inside a list, so it deletes these policies like the others. */}}
 apiVersion: v1
 kind: List

@@ -15,7 +15,6 @@ spec:
   policyName: lockwarden-limits
   validationActions:
     - Deny
-{{- if include "lockwarden.writesStandIn" . }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -67,8 +66,7 @@ spec:
   policyName: lockwarden-guard
   validationActions:
     - Deny
-{{- end }}
-{{- if and (include "lockwarden.writesStandIn" .) (include "lockwarden.isOn" (list . "stand-in")) }}
+{{- if include "lockwarden.isOn" (list . "stand-in") }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -113,40 +111,6 @@ spec:
   validationActions:
     - Deny
 {{- end }}
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  annotations:
-    kubernetes.io/description: {{ if include "lockwarden.writesStandIn" . }}"Does nothing: its policy does not exist, and lockwarden-heartbeat replaces it. It turns off the binding of this name that lockwarden 0.6.0 has written, and lets a rollback turn that on again."{{ else }}"The stand-in: lockwarden-switch switches on while lockwarden is down, and rejects early takeovers of Leases. lockwarden-guard guards the heartbeat Lease of that name, which keeps it off."{{ end }}
-  labels:
-    app.kubernetes.io/component: switch
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
-  name: lockwarden-guard
-spec:
-  policyName: {{ if include "lockwarden.writesStandIn" . }}lockwarden-retired{{ else }}lockwarden-guard{{ end }}
-  validationActions:
-    - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  annotations:
-    kubernetes.io/description: {{ if include "lockwarden.writesStandIn" . }}"Does nothing: its policy does not exist, and lockwarden-stand-in replaces it. It turns off the binding of this name that lockwarden 0.6.0 has written, and lets a rollback turn that on again."{{ else }}"The stand-in: lockwarden-switch switches on while lockwarden is down, and rejects early takeovers of Leases. lockwarden-guard guards the heartbeat Lease of that name, which keeps it off."{{ end }}
-  labels:
-    app.kubernetes.io/component: switch
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
-  name: lockwarden-switch
-spec:
-  policyName: {{ if include "lockwarden.writesStandIn" . }}lockwarden-retired{{ else }}lockwarden-switch{{ end }}
-  validationActions:
-    - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -5,6 +5,9 @@ kind: Component
 components:
   - ../gke
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1autopilot, value: 'true' }
   - target: { kind: Deployment, name: lockwarden }
     patch: |
       - op: replace

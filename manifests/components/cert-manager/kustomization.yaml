@@ -1,9 +1,12 @@
-# Uses a serving certificate from cert-manager, which must be installed first (docs/certificates.md).
+# Uses a serving certificate from cert-manager, which must be installed first (docs/operations.md#certificates).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - ../../../certs/cert-manager
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1cert-manager, value: 'true' }
   - target: { kind: Deployment, name: lockwarden }
     patch: |
       - op: add

@@ -1,7 +1,11 @@
-# Accepts calls of the webhook only with a client certificate. Prepare the API servers and the ConfigMap first (SECURITY.md).
+# Accepts calls of the webhook only with a client certificate. Prepare the API servers and the ConfigMap first
+# (docs/reference/security.md#authenticate-the-api-servers).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1client-ca, value: 'true' }
   - path: deployment.yaml
   - target: { kind: Deployment, name: lockwarden }
     patch: |

@@ -1,4 +1,4 @@
-# Adds the LockFence CRD (docs/fences.md). The leader writes an admission policy for each fence. This is optional, because it needs
+# Adds the LockFence CRD (docs/extras/fences.md). The leader writes an admission policy for each fence. This is optional, because it needs
 # permission to create, change and delete admission policies.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -6,6 +6,9 @@ resources:
   - crd.yaml
   - cluster-role.yaml
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1fences, value: 'true' }
   - target: { kind: Deployment, name: lockwarden }
     patch: |
       - op: add

@@ -8,7 +8,6 @@ spec:
     spec:
       containers:
         - name: lockwarden
-          # A variable, because an earlier release would not start with a flag that it does not know.
           env:
             - name: LOCKWARDEN_CANARY_FAILS_OPEN
               value: 'true'

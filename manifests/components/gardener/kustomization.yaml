@@ -2,4 +2,7 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1gardener, value: 'true' }
   - path: deployment.yaml

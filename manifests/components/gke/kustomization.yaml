@@ -7,6 +7,9 @@ components:
   # SOURCE: https://github.com/kubernetes-sigs/kueue/issues/5374
   - ../no-flow-control
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1gke, value: 'true' }
   - path: deployment.yaml
   - target: { kind: Deployment, name: lockwarden }
     patch: |

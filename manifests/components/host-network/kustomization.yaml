@@ -3,6 +3,9 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1host-network, value: 'true' }
   - path: deployment.yaml
   - target: { kind: Namespace, name: lockwarden-system }
     patch: |

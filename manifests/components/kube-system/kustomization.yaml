@@ -6,6 +6,9 @@ components:
 resources:
   - ../../../policies/control-plane-guard
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1kube-system, value: 'true' }
   # Without an enforcement of its own, the policy only records while the installation is audit-only.
   - target: { kind: ClusterLockPolicy, name: control-plane-guard }
     patch: '[{ "op": "remove", "path": "/spec/enforcement" }]'

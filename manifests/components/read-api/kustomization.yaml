@@ -1,4 +1,4 @@
-# Turns on the read API (docs/reference/read-api.md) for users with the role `lockwarden-review-reader`. List it after host-network, if you use both.
+# Turns on the read API (docs/extras/read-api.md) for users with the role `lockwarden-review-reader`. List it after host-network, if you use both.
 # Label the namespaces whose pods may reach it: kubectl label namespace portal lockwarden.dev/review=read
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -6,6 +6,9 @@ resources:
   - cluster-role.yaml
   - service.yaml
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1read-api, value: 'true' }
   - target: { kind: Deployment, name: lockwarden }
     patch: |
       - op: add

@@ -1,10 +1,13 @@
 # For the Prometheus Operator, which must be installed first. It fits the Helm release `kube-prometheus-stack` in the namespace
-# `monitoring`. docs/alerts.md says what to change for other names.
+# `monitoring`. docs/operations.md#alerts says what to change for other names.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - service-monitor.yaml
 patches:
+  - target: { kind: ClusterRoleBinding, name: lockwarden }
+    patch: |
+      - { op: replace, path: /metadata/annotations/components.lockwarden.dev~1service-monitor, value: 'true' }
   - target: { kind: NetworkPolicy, name: lockwarden }
     patch: |
       - op: add

@@ -1,4 +1,7 @@
-/** Extracts the webhooks, CAs, replicas and leader from lockwarden's own objects. Pure. */
+/**
+ * Gathers for `lockwarden certs` what lockwarden's own objects say about its webhooks, replicas, leader and certificates. An "authority" is
+ * a CA, and the "leaf" is the serving certificate that it signs. Pure.
+ */
 import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
 import { objectAt } from '../../core/locks/json.ts';
@@ -13,10 +16,14 @@ import {
 import { parseCaSecret } from '../../certificates/read-authority.ts';
 import { rotationRequestIn } from '../../certificates/secret-store.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
-import { installedVersionOf, reportsWithoutOldAdvice } from '../../inspect/cluster/outdated-replicas.ts';
-import { deployedFlagsOf } from '../../inspect/cluster/replica-flags.ts';
+import {
+  installedVersionOf,
+  reportsWithoutOldAdvice,
+} from '../../inspect/cluster/snapshot/health/outdated-replicas.ts';
+import { deployedFlagsOf } from '../../inspect/cluster/snapshot/health/replica-flags.ts';
 import { livingReplicas, readReplicaReports, type ReplicaReport } from '../../webhook/replica/presence.ts';
-import { foundOrNull, type CertObjects, type ObjectRead } from '../../inspect/cluster/installation.ts';
+import type { CertObjects } from '../../inspect/cluster/reading/installation.ts';
+import { foundOrNull, type ObjectRead } from '../../inspect/cluster/snapshot/object-read.ts';
 
 /** What the API server expects of one webhook's certificate: `bundle` has the trusted CAs as PEM, and `host` is the name that it calls. */
 export type WebhookTrust = Readonly<Record<'name' | 'bundle' | 'host', string>>;
@@ -24,10 +31,11 @@ export type WebhookTrust = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 /** What lockwarden's objects say about its certificates. A field is null if the user may not read its object. */
 export interface CertsFacts extends Pick<CertObjects, 'namespace' | 'namespaceExists' | 'nowMs'> {
   /** An error message for each object that the user may not read. */
-  readonly rejections: readonly string[];
+  readonly readErrors: readonly string[];
   readonly entries: readonly WebhookTrust[] | null;
   /** Where an external certificate comes from. Null if lockwarden issues its own; only then can `authority`, `state` and `phase` be set. */
   readonly external: string | null;
+  /** Whether the CA's Secret is missing, broken or usable. `state` is the content of a usable one. */
   readonly authority: CaSecretReading | null;
   readonly state: CaSecretState | null;
   readonly phase: RotationPhase | null;
@@ -37,9 +45,7 @@ export interface CertsFacts extends Pick<CertObjects, 'namespace' | 'namespaceEx
   readonly replicas: readonly ReplicaReport[] | null;
   /** The replicas that have reported recently. */
   readonly alive: readonly ReplicaReport[];
-  /**
-   * The live replicas that are not shutting down, or all if every one is. After a rollout, old pods count as alive for up to two minutes.
-   */
+  /** The live replicas that are not shutting down, or all if every one is. After a rollout, old pods seem alive for up to two minutes. */
   readonly staying: readonly ReplicaReport[];
   readonly leader: ReturnType<typeof leaderOf> | null;
   /** The leader's report, which has its plan for the next rotation. */
@@ -69,7 +75,7 @@ export function certsFactsOf(installation: CertObjects): CertsFacts {
     namespace,
     namespaceExists,
     nowMs,
-    rejections: [...new Set(reads.flatMap((each) => (each.kind === 'unread' ? [each.why] : [])))],
+    readErrors: [...new Set(reads.flatMap((each) => (each.kind === 'unread' ? [each.why] : [])))],
     entries,
     external,
     authority,
@@ -85,6 +91,7 @@ export function certsFactsOf(installation: CertObjects): CertsFacts {
   };
 }
 
+/** Parses an object, which is null if it does not exist. Returns null without parsing if it could not be read. */
 function parse<From, To>(result: ObjectRead<From>, parser: (object: From | null) => To): To | null {
   if (result.kind === 'unread') return null;
   return parser(foundOrNull(result));
@@ -101,7 +108,6 @@ function reportedPhase(leading: ReplicaReport | null): RotationPhase | null {
 }
 
 /**
- * Extracts a webhook's name, CA bundle and host.
  * SOURCE: the host name by which the API server calls a webhook's Service:
  * https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference
  */

@@ -11,8 +11,9 @@ import { caSecretName } from '../../certificates/secret-store.ts';
 import type { CertsFacts, WebhookTrust } from './facts.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { quotedWords, shortFingerprint } from './words.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
-import { reinstallAdvice } from '../../runtime/reinstall.ts';
+import { reinstallAdvice } from '../../text/print/reinstall.ts';
 
 /**
  * LIMIT: a replica that still serves the old certificate is reported only this long after the Secret changed. Replicas load a new
@@ -31,8 +32,8 @@ const overdueMs = 60_000;
 const confirmMs = 5 * 60_000;
 /** LIMIT: an external certificate is about to expire in its last week, as in the Prometheus alert. */
 const nearEndMs = 7 * 86_400_000;
-/** LIMIT: the last share of its lifetime counts instead if that is shorter. Issuers renew when a third is left, or earlier. */
-const nearEndShare = 1 / 4;
+/** LIMIT: if this fraction of its lifetime is less than a week, that counts instead. Issuers renew when a third is left, or earlier. */
+const nearEndFraction = 1 / 4;
 
 /**
  * How far lockwarden runs, as its objects show.
@@ -45,7 +46,7 @@ export type CertsState = 'NotInstalled' | 'NotStarted' | 'Standalone' | 'Unread'
 
 export function certsStateOf({
   namespaceExists,
-  rejections,
+  readErrors,
   authority,
   replicas,
   alive,
@@ -53,7 +54,7 @@ export function certsStateOf({
   entries,
 }: CertsFacts): CertsState {
   if (!namespaceExists) return 'NotInstalled';
-  if (rejections.length > 0) return 'Unread';
+  if (readErrors.length > 0) return 'Unread';
   if (authority?.kind === 'missing' && replicas?.length === 0 && leader?.identity === null)
     return entries?.some(isRegisteredByUrl) ? 'Standalone' : 'NotStarted';
   return alive.length === 0 ? 'Down' : 'Running';
@@ -66,11 +67,10 @@ function isRegisteredByUrl({ host, bundle }: WebhookTrust): boolean {
 const standaloneHint =
   'a process without --leader-elect keeps its certificates in memory, where this command cannot see them';
 
-/** Yields a sentence for each problem with the certificates. */
 export function* certificateProblemsIn(facts: CertsFacts): Generator<string> {
   const { namespace } = facts;
   const state = certsStateOf(facts);
-  yield* facts.rejections;
+  yield* facts.readErrors;
   if (state === 'NotInstalled') {
     yield `the namespace \`${namespace}\` does not exist: if lockwarden runs in another, name that with -n`;
   } else if (state === 'Standalone') {
@@ -78,15 +78,12 @@ export function* certificateProblemsIn(facts: CertsFacts): Generator<string> {
   } else if (state === 'NotStarted') {
     yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`, or its objects there were deleted; ${standaloneHint}`;
   } else {
+    yield* aboutTrust(facts);
+    yield* aboutAuthority(facts);
     // While all replicas are down, the missing leader is only a consequence.
-    const checks = [
-      aboutTrust,
-      aboutAuthority,
-      ...(state === 'Down' ? [] : [aboutLeader]),
-      aboutReplicas,
-      aboutRotation,
-    ];
-    for (const check of checks) yield* check(facts);
+    if (state !== 'Down') yield* aboutLeader(facts);
+    yield* aboutReplicas(facts);
+    yield* aboutRotation(facts);
   }
 }
 
@@ -155,15 +152,19 @@ function* aboutReplicas(facts: CertsFacts): Generator<string> {
   if (alive.length === 0) {
     const last = Math.max(...replicas.map(({ saidAtMs }) => saidAtMs));
     const since = replicas.length === 0 ? '' : ` for ${formatTimeSpan(nowMs - last)}`;
-    yield `no replica has reported in \`configmap/${replicasConfigMapName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
+    yield `no replica has reported in \`configmap/${replicasConfigMapName}\`${since}, so none serves: see ${inlineStep`kubectl -n ${namespace} get pods`}`;
   }
   for (const replica of facts.staying) {
-    const problems = replica.brought === undefined ? aboutOwn(replica, facts) : aboutExternal(replica, nowMs);
+    const problems =
+      replica.brought === undefined
+        ? aboutOwnCertificate(replica, facts)
+        : aboutExternalCertificate(replica, nowMs);
     for (const why of problems) yield `the replica \`${replica.name}\` ${why}`;
   }
 }
 
-function* aboutOwn(replica: ReplicaReport, facts: CertsFacts): Generator<string> {
+/** The problem of a replica that serves lockwarden's own certificate. If a failing task explains it, that failure is named instead. */
+function* aboutOwnCertificate(replica: ReplicaReport, facts: CertsFacts): Generator<string> {
   const failure = findBlockingFailure(replica.failures ?? [], 'calls');
   const problem = replicaProblem(replica, facts);
   const isHindered = problem !== null || facts.authority?.kind === 'missing';
@@ -175,7 +176,7 @@ function* aboutOwn(replica: ReplicaReport, facts: CertsFacts): Generator<string>
  * The problems of a replica that serves an external certificate. Never advises a restart, because the last good certificate exists only in
  * the replica's memory.
  */
-function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string> {
+function* aboutExternalCertificate(replica: ReplicaReport, nowMs: number): Generator<string> {
   const {
     brought: source = '',
     servesLeaf,
@@ -199,7 +200,7 @@ function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string
   }
   if (isRejected || leafNotAfterMs === null) return;
   const lifeMs = leafNotAfterMs - (endsWith?.notBeforeMs ?? -Infinity);
-  if (leafNotAfterMs - nowMs < Math.min(nearEndMs, lifeMs * nearEndShare))
+  if (leafNotAfterMs - nowMs < Math.min(nearEndMs, lifeMs * nearEndFraction))
     yield `can be called only until ${formatRfc3339Seconds(leafNotAfterMs)}, when ${endsWith?.what ?? 'the certificate'} expires: have its issuer renew ${source}`;
 }
 

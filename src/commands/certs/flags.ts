@@ -10,6 +10,8 @@ const certsStatusHelp = `
 Examples:
   lockwarden certs status
   lockwarden certs status -n lockwarden-system -o json | jq .findings
+  Every authority, webhook entry and replica:
+    lockwarden certs status -o yaml
 
 It reads the Secret, the webhook configuration, the Lease and the status of the replicas, and writes nothing. If you may not read Secrets,
 it shows the rest.
@@ -39,7 +41,7 @@ export function addCertsCommands(program: CliCommand): void {
 
   certs
     .command('status')
-    .description('Show the trusted authorities, each replica’s certificate, and the state of a rotation.')
+    .description('Check the certificates, and show their problems and the progress of a rotation.')
     .clusterFlags()
     .ownNamespaceFlag()
     .outputFlag('table', 'json', 'yaml')

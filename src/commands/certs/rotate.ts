@@ -1,7 +1,7 @@
 /** `lockwarden certs rotate`: asks the leader for a new serving certificate or CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
-import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
-import { readCertObjects, type CertObjects } from '../../inspect/cluster/installation.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
+import { readCertObjects, type CertObjects } from '../../inspect/cluster/reading/installation.ts';
 import { certsFactsOf, type CertsFacts } from './facts.ts';
 import { rotationFailedError, RotationTracker } from './rotation.ts';
 import type { RotationRequest } from '../../certificates/plan.ts';
@@ -10,9 +10,10 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { isKubeError } from '../../kube-client/errors.ts';
 import { patch } from '../../kube-client/requests.ts';
 import { caSecretName, caSecretLocation, rotateAnnotation } from '../../certificates/secret-store.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
 import { showProgress } from '../../text/print/progress.ts';
-import { processIo, type CommandIo } from '../cli/io.ts';
+import type { CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import type { CertsOptions } from './status.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
@@ -32,10 +33,7 @@ const lineMax = 400;
  * @throws LockwardenError `RotationFailed` if there is nothing to rotate, or the rotation is not confirmed in time
  * @throws KubeError
  */
-export async function runCertsRotateCommand(
-  options: CertsRotateOptions,
-  io: CommandIo = processIo(),
-): Promise<number> {
+export async function runCertsRotateCommand(options: CertsRotateOptions, io: CommandIo): Promise<number> {
   const { what, timeout, wait } = options;
   const timeoutMs = parseTimeoutFlagMs(timeout);
   const namespace = await ownNamespaceOf(options, options.namespace);
@@ -48,13 +46,13 @@ export async function runCertsRotateCommand(
     await requestRotation(client, namespace, request);
     io.stdout.write(`asked for a new ${what}: ${describeRotator(facts)}\n`);
     if (!wait) {
-      io.stdout.write('`lockwarden certs status` shows the progress\n');
+      io.stdout.write(`${inlineStep`lockwarden certs status`} shows the progress\n`);
       return 0;
     }
     const missing = await follow(request, () => readCertObjects(client, namespace), timeoutMs, io);
     if (missing === null) return 0;
     throw rotationFailedError(
-      `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and \`lockwarden certs status\` shows the progress`,
+      `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and ${inlineStep`lockwarden certs status`} shows the progress`,
     );
   });
 }
@@ -118,7 +116,7 @@ function follow(
     if (done.length > 0) printed = done.length;
     return waitsFor;
   };
-  return waitUntil(poll, { ...io, shown, timeoutMs }).finally(() => shown.done());
+  return waitUntil(poll, { ...io, shown, timeoutMs });
 }
 
 function noAuthority(namespace: string): LockwardenError {

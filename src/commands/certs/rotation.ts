@@ -1,4 +1,4 @@
-/** Tracks a requested rotation across polls, so that a later rotation is not mistaken for it. */
+/** Tracks across polls the rotation that `certs rotate --wait` has requested, so that a later rotation is not mistaken for it. */
 import type { CaSecretState } from '../../certificates/authority-state.ts';
 import { replicasWithoutLeaf, trustsAll } from '../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../certificates/certificate.ts';
@@ -38,8 +38,8 @@ export class RotationTracker {
     if (request !== null && request.token !== token)
       throw rotationFailedError('another request replaced this one before the leader handled it; try again');
     if (state.next !== null && leading?.plan !== undefined)
-      return waitForLeader(facts, [], `the rotation that is under way (${leading.plan.next.why})`);
-    return waitForLeader(facts, [], `the leader \`${leader?.replica ?? ''}\` to handle the request`);
+      return progressWaitingFor(facts, [], `the rotation that is under way (${leading.plan.next.why})`);
+    return progressWaitingFor(facts, [], `the leader \`${leader?.replica ?? ''}\` to handle the request`);
   }
 
   #caProgress(facts: CertsFacts, state: CaSecretState): RotationProgress {
@@ -53,20 +53,20 @@ export class RotationTracker {
 
     const done = [`prepared: \`${commonNameOf(ca)}\` is the next authority`];
     if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !trustsAll(bundle, ca.pem)))
-      return waitForLeader(facts, done, 'every webhook entry to trust it');
+      return progressWaitingFor(facts, done, 'every webhook entry to trust it');
 
     done.push('published: every webhook entry trusts it');
     if (!isInUse(ca)) {
       const step = facts.leading?.plan?.next;
       const until =
         step?.what === 'switch' && step.atMs !== null ? `, until ${formatRfc3339Seconds(step.atMs)}` : '';
-      return waitForLeader(facts, done, `API servers to load it${until}`);
+      return progressWaitingFor(facts, done, `API servers to load it${until}`);
     }
 
     done.push('switched: it has signed the leaf in the Secret');
     if (ca.pem === current?.certificate.pem && confirmedAtMs === null) {
       const pending = pendingReplicas(facts, state);
-      return waitForLeader(facts, done, pending ?? 'the leader to see that every replica serves it');
+      return progressWaitingFor(facts, done, pending ?? 'the leader to see that every replica serves it');
     }
 
     done.push('confirmed: every replica serves that leaf; the old authority stays trusted for a while');
@@ -75,7 +75,7 @@ export class RotationTracker {
 }
 
 function leafProgress(facts: CertsFacts, state: CaSecretState): RotationProgress {
-  if (state.leaf === null) return waitForLeader(facts, [], 'a leaf to be issued');
+  if (state.leaf === null) return progressWaitingFor(facts, [], 'a leaf to be issued');
   const { fingerprint, notAfterMs } = state.leaf.certificate;
   const renewed = `renewed: the leaf ${shortFingerprint(fingerprint)} is in the Secret, valid until ${formatRfc3339Seconds(notAfterMs)}`;
   const waitsFor = pendingReplicas(facts, state);
@@ -88,7 +88,8 @@ function pendingReplicas({ alive }: CertsFacts, { leaf }: CaSecretState): string
   return names.length === 0 ? null : `${quotedWords(names)} to serve the new leaf`;
 }
 
-function waitForLeader({ leader }: CertsFacts, done: readonly string[], step: string): RotationProgress {
+/** The progress while `step` is pending. Without a leader no step can happen, so the wait is then for a leader. */
+function progressWaitingFor({ leader }: CertsFacts, done: readonly string[], step: string): RotationProgress {
   return { done, waitsFor: leader?.leads === false ? 'a replica to become the leader' : step };
 }
 

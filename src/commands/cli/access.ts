@@ -1,17 +1,17 @@
 /** Checks the permissions of a command that must not stop halfway. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
-import { create } from '../../kube-client/requests.ts';
-import { namespaces, selfSubjectAccessReviews } from '../../kube-client/resources.ts';
+import { namespaces } from '../../kube-client/resources.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { joinWords } from '../../text/print/words.ts';
+import { isAllowedByRbac } from '../../kube-client/login/identity.ts';
 
-interface Access {
+export interface Access {
   readonly verbs: readonly string[];
   readonly place: ObjectLocation<unknown>;
 }
 
-/** LIMIT: an installation needs about a hundred, which a busy API server would not answer in time if they came at once. */
+/** LIMIT: an installation needs about a hundred access reviews, which a busy API server would not answer in time if they came at once. */
 const reviewsAtOnce = 8;
 
 /** The API group of an `apiVersion`. Empty for the core group. */
@@ -44,12 +44,10 @@ export async function requireAccess(
     );
 }
 
-async function isAllowed(client: KubeClient, verb: string, place: ObjectLocation<unknown>): Promise<boolean> {
+function isAllowed(client: KubeClient, verb: string, place: ObjectLocation<unknown>): Promise<boolean> {
   const { apiVersion, plural: resource } = place;
   const name = verb === 'create' ? '' : place.name;
   // A request for a Namespace counts as one inside of it.
   const namespace = place.namespace ?? (resource === namespaces.plural ? name : '');
-  const spec = { resourceAttributes: { verb, group: groupOf(apiVersion), resource, namespace, name } };
-  const { status } = await create(client, selfSubjectAccessReviews, { spec });
-  return status?.allowed === true;
+  return isAllowedByRbac(client, { verb, group: groupOf(apiVersion), resource, namespace, name });
 }

@@ -1,19 +1,7 @@
-/** Parsers for flags whose value comes from a fixed list. */
+/** Parses flags whose values come from a fixed list. */
 import { usageError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { joinWords } from '../../text/print/words.ts';
-
-/**
- * Returns the choice that `text` names.
- *
- * @throws LockwardenError that lists the choices
- */
-export function parseFlagChoice<T extends string>(flag: string, text: string, choices: readonly T[]): T {
-  const found = choices.find((each) => each === text);
-  if (found !== undefined) return found;
-  const advice = `give ${joinWords(choices, 'or')}${didYouMean(text, choices)}`;
-  throw usageError(`${flag} does not take \`${text}\`: ${advice}`);
-}
 
 /**
  * Parses a comma-separated list, in which the word `any` stands for `all`.
@@ -27,7 +15,9 @@ export function parseFlagChoiceList<T extends string>(
 ): readonly T[] {
   const given = text?.split(',') ?? [];
   return given.flatMap((each) => {
-    const choice = parseFlagChoice(flag, each, choices);
-    return choice === 'any' ? all : [choice];
+    const choice = choices.find((known) => known === each);
+    if (choice !== undefined) return choice === 'any' ? all : [choice];
+    const advice = `give ${joinWords(choices, 'or')}${didYouMean(each, choices)}`;
+    throw usageError(`${flag} does not take \`${each}\`: ${advice}`);
   });
 }

@@ -13,7 +13,8 @@ import { lockArgumentForms } from '../../core/names/kind-names.ts';
 import { mayMeanOpposite } from '../../text/input/nearest.ts';
 import { TerminalWidthHelp, wrapHelpParagraphs } from './help.ts';
 import { moveCommandFirst } from './leading-flags.ts';
-import { withVariableNames, rewordVariableError } from './variables.ts';
+import { withVariableNames, rewordVariableError, variableOf } from './variables.ts';
+import { processIo, type CommandIo } from './io.ts';
 
 export const defaultOwnNamespace = 'lockwarden-system';
 
@@ -62,16 +63,14 @@ export class CliCommand extends Command {
    * Sets the command's action: a function that resolves to the exit code. It is loaded lazily, so that help and usage errors need not wait
    * for the Kubernetes client to load.
    */
-  runs(load: () => Promise<(options: never) => Promise<number>>): this {
+  runs(load: () => Promise<(options: never, io: CommandIo) => Promise<number>>): this {
     return this.action(async () => {
       const program = this.#program();
       program.running = this.fullName;
       const run = await load();
       try {
-        program.exitCode = await run({
-          ...this.given(),
-          findsOwnNamespace: this.#findsOwnNamespace(),
-        } as never);
+        const options = { ...this.given(), findsOwnNamespace: this.#findsOwnNamespace() };
+        program.exitCode = await run(options as never, processIo());
       } catch (error) {
         throw withVariableNames(error, this);
       }
@@ -210,10 +209,10 @@ function withoutOppositeHint(message: string): string {
   );
 }
 
-/** A flag that a variable can set too: `LOCKWARDEN_HEALTH_PORT` sets `--health-port`. */
+/** A flag that a variable can set too. */
 export function envFlag(flags: string, description: string): Option {
   const option = new Option(flags, description);
-  return option.env(`LOCKWARDEN_${option.name().toUpperCase().replaceAll('-', '_')}`);
+  return option.env(variableOf(`--${option.name()}`));
 }
 
 /** Lists a flag's values for help and shell completion only. The command validates the value itself, so it can accept a list. */

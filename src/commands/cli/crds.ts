@@ -12,7 +12,6 @@ export const crdResource: Resource<KubeObject> = {
   plural: 'customresourcedefinitions',
 };
 
-/** Where the CRD of one of those resources is. */
 export function crdPlace({ plural }: { readonly plural: string }): ObjectLocation<KubeObject> {
   return { ...crdResource, name: `${plural}.${apiGroup}` };
 }

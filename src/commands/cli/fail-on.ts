@@ -1,15 +1,23 @@
-/** The usage error for a `--fail-on` whose filter can match nothing. Such a check would pass for ever. */
+/** Parses `--fail-on`, and reports a usage error if its filter can match nothing, because such a check would pass for ever. */
 import { lockKinds } from '../../core/lock.ts';
-import { forEachListed, isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.ts';
+import { forEachListed, isNamespaceMissing, listServed } from '../../inspect/cluster/reading/read.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import type { ParsedLockArgument } from './lock-name.ts';
+import { nullOnKubeError } from '../../kube-client/errors.ts';
+import { enforcementActions, type Enforcement } from '../../core/reasons.ts';
+import { parseFlagChoiceList } from './choice.ts';
 
-export function cannotFail(why: string): LockwardenError {
+export function uselessFailOnError(why: string): LockwardenError {
   return usageError(`--fail-on could find nothing, because ${why}`);
+}
+
+/** Parses the value of `--fail-on` for `review` and `replay`. */
+export function parseFailOn(text: string | undefined): readonly Enforcement[] {
+  return parseFlagChoiceList('--fail-on', text, [...enforcementActions, 'any'], enforcementActions);
 }
 
 /**
@@ -23,7 +31,7 @@ export async function requireNamespace(client: KubeClient, namespace: string): P
   const all = { ...namespaces, metadataOnly: true };
   await nullOnKubeError(forEachListed(client, all, ({ name }) => void names.push(name)));
   const hint = didYouMean(namespace, names) || '; check the name after -n';
-  throw cannotFail(`the namespace \`${namespace}\` does not exist${hint}`);
+  throw uselessFailOnError(`the namespace \`${namespace}\` does not exist${hint}`);
 }
 
 /**
@@ -36,12 +44,11 @@ export async function requireLock(
   { kind, namespace, name }: ParsedLockArgument,
 ): Promise<void> {
   for (const each of kind === null ? lockKinds : [kind]) {
-    const names: string[] = [];
     const named = { ...lockResources[each], namespace, fieldSelector: `metadata.name=${name}` };
-    const listed = await nullOnKubeError(
-      forEachListed<LockObject>(client, named, (lock) => void names.push(lock.name)),
-    );
-    if (listed === null || names.includes(name)) return;
+    const listed = await nullOnKubeError(listServed<LockObject>(client, named));
+    if (listed === null || listed.some(({ metadata }) => metadata?.name === name)) return;
   }
-  throw cannotFail(`no lock \`${name}\` exists, and no record names one; check the name after --lock`);
+  throw uselessFailOnError(
+    `no lock \`${name}\` exists, and no record names one; check the name after --lock`,
+  );
 }

@@ -1,6 +1,6 @@
 /** Wraps the text of `--help` to the width of the terminal. */
 import { Help } from 'commander';
-import { wrapText } from './wrap.ts';
+import { wrapWords } from './wrap-words.ts';
 
 /** LIMIT: help text is wrapped at this width even in a wider terminal, because longer lines are hard to read. */
 const helpWidthMax = 100;
@@ -19,6 +19,11 @@ export class TerminalWidthHelp extends Help {
 export function wrapHelpParagraphs(text: string): string {
   return text
     .split('\n\n')
-    .map((part) => (/^ /m.test(part) ? part : wrapText(part.replaceAll('\n', ' '), helpWidthMax).join('\n')))
+    .map((part) => (/^ /m.test(part) ? part : wrapParagraph(part)))
     .join('\n\n');
+}
+
+/** The help has no wide characters, so the length of a line is its width. That spares every command the loading of `width.ts`. */
+function wrapParagraph(text: string): string {
+  return wrapWords(text.replaceAll('\n', ' '), helpWidthMax, (line) => line.length).join('\n');
 }

@@ -1,14 +1,17 @@
 /** The streams, variables and clock of a command, which tests can replace. */
+import { addAbortSignal } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isatty } from 'node:tty';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import type { TextOutputStream } from '../../text/print/terminal.ts';
 import { listenForShutdown } from './signals.ts';
-import { advisingStreams } from './advice.ts';
 
 export interface CommandIo {
   readonly stdout: TextOutputStream;
   readonly stderr: TextOutputStream;
-  readonly stdin: () => AsyncIterable<Buffer>;
+  /** With a signal, the input ends when that aborts. */
+  readonly stdin: (signal?: AbortSignal) => AsyncIterable<Buffer>;
+  readonly stdinIsTerminal: boolean;
   readonly env: Readonly<Partial<Record<string, string>>>;
   readonly clock: Clock;
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<unknown>;
@@ -18,8 +21,10 @@ export interface CommandIo {
 
 export function processIo(): CommandIo {
   return {
-    ...advisingStreams(),
-    stdin: () => process.stdin,
+    stdout: process.stdout,
+    stderr: process.stderr,
+    stdin: (signal) => (signal === undefined ? process.stdin : readStdin(signal)),
+    stdinIsTerminal: isatty(0),
     env: process.env,
     clock: systemClock(),
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
@@ -29,3 +34,11 @@ export function processIo(): CommandIo {
 
 /** The exit code of a check that has found something, such as a problem named in `--fail-on`. */
 export const exitCodeForFindings = 3;
+
+async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, void> {
+  try {
+    yield* addAbortSignal(signal, process.stdin) as AsyncIterable<Buffer>;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}

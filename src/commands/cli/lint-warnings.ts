@@ -1,7 +1,7 @@
 /** Runs the checks of `lockwarden lint` for the other commands that read policies or fences from files. */
 import { lintFenceManifests } from '../../features/fences/lint.ts';
 import type { LintFinding } from '../../features/lint/finding.ts';
-import { lintPolicyManifests, type LintNamespaces } from '../../features/lint/lint.ts';
+import { lintPolicyManifests, type LintNamespaces } from '../../inspect/policy-files/lint.ts';
 import { manifestsIn, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import type { TextOutputStream } from '../../text/print/terminal.ts';
 import { escapeCiCommands, printable } from '../../text/print/text.ts';

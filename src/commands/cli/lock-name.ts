@@ -6,7 +6,7 @@ import { parseNamespace } from '../../webhook/replica/config.ts';
 import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 
 /** The kinds of lock, by each name that kubectl accepts: singular, plural or short, such as `cm`. */
 const kinds: ReadonlyMap<string, LockKind> = new Map(
@@ -50,7 +50,8 @@ export function locateLock(
 }
 
 /**
- * Parses `KIND/NAMESPACE/NAME`, `KIND/NAME in NAMESPACE`, `KIND/NAME` or `NAME`. `flagged` is the value of -n.
+ * Parses `KIND/NAMESPACE/NAME`, `KIND/NAME in NAMESPACE`, `KIND/NAME` or `NAME`. `flagged` is the value of -n, and `forms` is what an error
+ * advises to give instead.
  *
  * @throws LockwardenError if the argument is malformed, or names another namespace than -n
  */

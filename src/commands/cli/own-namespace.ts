@@ -1,6 +1,6 @@
 /** Finds lockwarden's own namespace. A command does that only after it has checked its arguments, because it is its first request. */
-import { tryOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { tryOwnNamespace } from '../../inspect/cluster/reading/own-namespace.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 
 export interface OwnNamespaceFlags extends KubeconfigFlags {

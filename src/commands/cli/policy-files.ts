@@ -2,7 +2,7 @@
 import { glob, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { usageError } from '../../runtime/errors.ts';
-import { readText, type StandardInput } from '../../text/input/files.ts';
+import { readText, rejectPipes, type StandardInput } from '../../text/input/files.ts';
 import { distinctFiles } from '../../text/input/folders.ts';
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
 import { textAt } from '../../core/locks/json.ts';
@@ -56,8 +56,9 @@ async function filesIn(folder: string, stdin: StandardInput): Promise<readonly S
   for await (const path of glob('**/*.{yaml,yml,json}', { cwd: folder, exclude })) {
     if (/\.locktest\.ya?ml$/.test(path)) continue;
     const name = join(folder, path);
-    const text = await readText(name, stdin);
-    if (isOfInterest({ name, text })) files.push({ name, text });
+    rejectPipes([name]);
+    const file = { name, text: await readText(name, stdin) };
+    if (isOfInterest(file)) files.push(file);
   }
   if (files.length > 0) return files.sort((a, b) => (a.name < b.name ? -1 : 1));
   throw usageError(`\`${folder}\` holds no policies: name files, or another folder`);

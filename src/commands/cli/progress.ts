@@ -1,12 +1,13 @@
-import { showProgress, type ProgressStream } from '../../text/print/progress.ts';
+import { showProgress } from '../../text/print/progress.ts';
+import type { TextOutputStream } from '../../text/print/terminal.ts';
 
 /** The progress line of a long command. It is shown only on a terminal, so that redirected output has only the report. */
 export class ProgressLine {
-  readonly #stream: ProgressStream;
+  readonly #stream: TextOutputStream;
   readonly #prefix: string;
   #end: () => void = () => undefined;
 
-  constructor(stream: ProgressStream, prefix: string) {
+  constructor(stream: TextOutputStream, prefix: string) {
     this.#stream = stream;
     this.#prefix = prefix;
   }

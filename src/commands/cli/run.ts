@@ -4,13 +4,10 @@ import { CommanderError, type Command } from 'commander';
 import { exitCodeOf, LockwardenError, systemErrorCodeOf } from '../../runtime/errors.ts';
 import { asLockwardenError, KubeError } from '../../kube-client/errors.ts';
 import { printableLines } from '../../text/print/text.ts';
-import { addressAdvice, setAdviceTarget } from '../../text/print/advice.ts';
-import { adviseFor } from './advice.ts';
+import { setAdviceTarget } from '../../text/print/advice.ts';
+import { adviseFor, replicaCommands } from './advice.ts';
 import { CliCommand } from './command.ts';
 import { unknownVariableWarnings } from './unknown-variables.ts';
-
-/** The commands that run a replica, which reports unknown variables in its log. */
-const replicaCommands = ['serve', 'start'];
 
 export function createProgram(version: string): CliCommand {
   // Flags are tied to the command that they follow, here and in `review`. Otherwise `review` would consume those of `review show`.
@@ -22,7 +19,7 @@ export function createProgram(version: string): CliCommand {
  * found a problem. It never rejects.
  */
 export async function runProgram(program: CliCommand, args: readonly string[]): Promise<number> {
-  ignoreGoneReaders();
+  ignoreClosedPipes();
   program.hook('preAction', (_, command) => adviseFor(command));
   program.hook('preAction', (_, command) => warnOfUnknownVariables(command));
   try {
@@ -36,13 +33,14 @@ export async function runProgram(program: CliCommand, args: readonly string[]): 
 }
 
 function warnOfUnknownVariables(command: Command): void {
+  // A replica reports them in its log.
   if (replicaCommands.includes(command.name())) return;
   for (const warning of unknownVariableWarnings(command, process.env))
     console.error(`lockwarden: ${warning}`);
 }
 
 /** Ignores EPIPE: `lockwarden --help | head` is not a failure, and the server must keep running if nobody reads its log. */
-export function ignoreGoneReaders(): void {
+export function ignoreClosedPipes(): void {
   for (const stream of [process.stdout, process.stderr])
     stream.on('error', (error) => {
       if (systemErrorCodeOf(error) !== 'EPIPE') throw error;
@@ -53,14 +51,15 @@ function reportFailure(error: unknown, command: string): number {
   // Commander has already printed its message. It also throws, with the code 0, after printing help.
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
   const known = error instanceof KubeError ? asLockwardenError(error) : error;
-  const help = known instanceof LockwardenError && known.code === 'UsageInvalid';
-  if (known instanceof LockwardenError)
-    console.error(
-      `lockwarden: ${printableLines(addressAdvice(known.message))}${help ? `${known.message.endsWith('?') ? ' See' : '; see'} \`${command} --help\`` : ''}`,
-    );
-  else
-    console.error(
-      `lockwarden: this is a defect; please report it with what follows\n${printableLines(inspect(known))}`,
-    );
+  const text =
+    known instanceof LockwardenError
+      ? `${printableLines(known.message)}${helpHintFor(known, command)}`
+      : `this is a defect; please report it with what follows\n${printableLines(inspect(known))}`;
+  console.error(`lockwarden: ${text}`);
   return exitCodeOf(known);
+}
+
+function helpHintFor({ code, message }: LockwardenError, command: string): string {
+  if (code !== 'UsageInvalid') return '';
+  return `${message.endsWith('?') ? ' See' : '; see'} \`${command} --help\``;
 }

@@ -1,22 +1,28 @@
 /** Makes an error name the environment variable that an invalid value came from. The validation code knows only the flags. */
 import type { Command } from 'commander';
-import { LockwardenError } from '../../runtime/errors.ts';
+import { FlagError, LockwardenError, type FlagNamer } from '../../runtime/errors.ts';
 
 export function withVariableNames(error: unknown, command: Command): unknown {
-  if (!(error instanceof LockwardenError) || !['UsageInvalid', 'ListenFailed'].includes(error.code))
-    return error;
-  const variables = new Map<string | undefined, string | undefined>();
-  for (const option of command.options) {
-    const key = option.attributeName();
-    if (command.getOptionValueSource(key) !== 'env') continue;
-    variables.set(option.long, option.envVar).set(option.short, option.envVar);
-    // The error for an invalid namespace always names `--namespace`. It is about `LOCKWARDEN_NAMESPACE` only if it quotes that value.
-    const isQuoted = error.message.includes(`\`${String(command.getOptionValue(key))}\``);
-    if (key === 'lockwardenNamespace' && isQuoted) variables.set('--namespace', option.envVar);
-  }
-  // Text in backticks stays, because it is the user's input or a suggested command.
-  const message = error.message.replaceAll(/`[^`]*`|[\w-]+/g, (word) => variables.get(word) ?? word);
-  return new LockwardenError(error.code, message, { cause: error });
+  if (!(error instanceof FlagError)) return error;
+  return new LockwardenError(error.code, error.wording(flagNamerOf(command)), { cause: error });
+}
+
+function flagNamerOf(command: Command): FlagNamer {
+  const setByVariables = command.options.filter(
+    (option) => command.getOptionValueSource(option.attributeName()) === 'env',
+  );
+  return (flag, value) => {
+    const option = setByVariables.find(({ envVar }) => envVar === variableOf(flag));
+    if (option === undefined) return flag;
+    // The error for any invalid namespace names `--namespace`, so only its value tells whether it is lockwarden's own.
+    const isMeant = value === undefined || value === command.getOptionValue(option.attributeName());
+    return isMeant ? variableOf(flag) : flag;
+  };
+}
+
+/** The variable that can set a flag: `LOCKWARDEN_HEALTH_PORT` sets `--health-port`. */
+export function variableOf(flag: string): string {
+  return flag.toUpperCase().replace('--', 'LOCKWARDEN_').replaceAll('-', '_');
 }
 
 /** Rewords commander's error about an invalid environment variable, which would name a flag that the user never typed. */

@@ -5,12 +5,15 @@ import { formatTimeSpan } from '../../core/time/span.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
-import type { ProgressPrinter } from '../../text/print/progress.ts';
+import { showProgress, type ProgressPrinter } from '../../text/print/progress.ts';
+import type { TextOutputStream } from '../../text/print/terminal.ts';
 
 interface WaitOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly sleep: (ms: number) => Promise<unknown>;
-  readonly shown: ProgressPrinter;
+  readonly stderr: TextOutputStream;
+  /** Prints what is pending. By default, that goes to `stderr`. */
+  readonly shown?: ProgressPrinter;
   readonly timeoutMs: number;
 }
 
@@ -26,21 +29,26 @@ const lineMax = 400;
  */
 export async function waitUntil(
   check: () => Promise<string | null>,
-  { clock, sleep, shown, timeoutMs }: WaitOptions,
+  { clock, sleep, stderr, shown = showProgress(stderr), timeoutMs }: WaitOptions,
 ): Promise<string | null> {
   const startedMs = clock.monotonicMs();
+  const asPoll = (missing: string | null) => ({ missing, waitMs: pollMs });
   let last = { missing: '', atMs: startedMs };
-  for (;;) {
-    const { missing, waitMs } = await check().then((missing) => ({ missing, waitMs: pollMs }), unreachable);
-    const atMs = clock.monotonicMs();
-    if (missing === null || atMs - startedMs >= timeoutMs) return missing;
-    const line = `waiting for ${printable(missing, lineMax)}`;
-    const isNew = missing !== last.missing;
-    if (isNew || atMs - last.atMs >= shown.intervalMs) {
-      shown.progress(isNew ? line : `${line} (${formatTimeSpan(atMs - startedMs)})`);
-      last = { missing, atMs };
+  try {
+    for (;;) {
+      const { missing, waitMs } = await check().then(asPoll, asFailedPoll);
+      const atMs = clock.monotonicMs();
+      if (missing === null || atMs - startedMs >= timeoutMs) return missing;
+      const line = `waiting for ${printable(missing, lineMax)}`;
+      const isNew = missing !== last.missing;
+      if (isNew || atMs - last.atMs >= shown.intervalMs) {
+        shown.progress(isNew ? line : `${line} (${formatTimeSpan(atMs - startedMs)})`);
+        last = { missing, atMs };
+      }
+      await sleep(Math.min(waitMs, Math.max(pollMs, startedMs + timeoutMs - atMs)));
     }
-    await sleep(Math.min(waitMs, Math.max(pollMs, startedMs + timeoutMs - atMs)));
+  } finally {
+    shown.done();
   }
 }
 
@@ -48,7 +56,7 @@ export async function waitUntil(
  * Turns a failed request into something to wait for, so that a brief API outage does not end the wait. Rethrows Unauthorized and Forbidden,
  * which waiting cannot fix.
  */
-function unreachable(error: unknown): { readonly missing: string; readonly waitMs: number } {
+function asFailedPoll(error: unknown): { readonly missing: string; readonly waitMs: number } {
   if (!(error instanceof KubeError) || ['unauthorized', 'forbidden'].includes(error.kind)) throw error;
   return { missing: `the API server (${error.message})`, waitMs: Math.max(pollMs, error.retryAfterMs) };
 }

@@ -1,23 +1,7 @@
-import { addressAdvice, commandStart } from '../../text/print/advice.ts';
+import { textWidth } from '../../text/print/width.ts';
+import { wrapWords } from './wrap-words.ts';
 
-/**
- * Matches the pieces that stay on one line: a word, a text in backticks, or a command. A command without backticks ends with its clause.
- */
-const words = new RegExp(
-  `(?<=^| )(?:\`[^\`]*\`?|(?:${commandStart}|(?:kubectl|helm) --)(?:\\\\['\\\\]|'[^']*'|(?![.,;] ).)*|[^ ])*`,
-  'gu',
-);
-
-/** Breaks a text into lines of `width` columns. A word, a command or a text in backticks is never split, so that users can copy it. */
+/** Breaks a text into lines that take at most `width` columns of a terminal, as far as its words and commands allow. */
 export function wrapText(text: string, width: number): readonly string[] {
-  const lines: string[] = [];
-  let line = '';
-  for (const [word] of addressAdvice(text).matchAll(words)) {
-    if (line !== '' && line.length + 1 + word.length > width) {
-      lines.push(line);
-      line = '';
-    }
-    line += line === '' ? word : ` ${word}`;
-  }
-  return [...lines, line];
+  return wrapWords(text, width, textWidth);
 }

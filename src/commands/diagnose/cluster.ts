@@ -5,43 +5,41 @@ import { labelsOf } from '../../kube-client/resource.ts';
 import { configMaps, namespaces } from '../../kube-client/resources.ts';
 import type { Labels } from '../../policy/selector.ts';
 import { isMarkedAsTest } from '../../policy/test-namespaces.ts';
-import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
+import { parseLockRef, describeLock, type LockRef } from '../../core/lock.ts';
 import { lastRenewalStamp } from '../../core/time/stamps.ts';
 import { withoutExpiredMarks } from '../../webhook/policies/test-marks.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import { readLockouts } from '../../features/lockouts/lockout.ts';
-import { addLockEvidence, mayBeElectionLock } from '../../features/diagnosis/elections.ts';
-import { isCandidateFact, type DiagnosisEvidence, type LockLoss } from '../../features/diagnosis/evidence.ts';
-import { addLossEvidence } from '../../features/diagnosis/incident-record.ts';
-import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
-import { KnownPods, withPodsCorrected } from '../../features/diagnosis/known-pods.ts';
-import { isLockNameIncomplete, withLocksCompleted } from '../../features/diagnosis/lock-names.ts';
-import { toObservedLockout } from '../../features/diagnosis/lockouts.ts';
-import { mergeLosses } from '../../features/diagnosis/merge.ts';
-import { factsFromNodeLease } from '../../features/diagnosis/pod-facts.ts';
-import type { PodWithWorkload, WorkloadObject } from '../../features/diagnosis/remedy/deployed.ts';
-import { addRestartLosses } from '../../features/diagnosis/restarts.ts';
-import { brokenRecordIncident, durationlessIncidents } from '../../features/diagnosis/stuck-locks.ts';
+import { addLockEvidence, mayBeElectionLock } from '../../diagnosis/evidence/elections.ts';
+import { isCandidateFact, type DiagnosisEvidence, type LockLoss } from '../../diagnosis/evidence/evidence.ts';
+import { addLossEvidence } from '../../diagnosis/incidents/incident-record.ts';
+import type { LockLossIncident } from '../../diagnosis/incidents/incident.ts';
+import { KnownPods, withPodsCorrected } from '../../diagnosis/evidence/known-pods.ts';
+import { isLockNameIncomplete, withLocksCompleted } from '../../diagnosis/evidence/lock-names.ts';
+import { toObservedLockout } from '../../inspect/lockouts/incidents.ts';
+import { mergeLosses } from '../../diagnosis/evidence/merge.ts';
+import { factsFromNodeLease } from '../../diagnosis/evidence/pod-facts.ts';
+import type { PodWithWorkload, WorkloadObject } from '../../diagnosis/remedies/deployed.ts';
+import { addRestartLosses } from '../../inspect/cluster/checks/restarts.ts';
+import { brokenRecordIncident, durationlessIncidents } from './stuck-locks.ts';
 import { withUnseen, type TimeCoverage } from '../../features/summary/coverage.ts';
 import type { LockHistory } from '../../inspect/locks/lock-history.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
-import { recordClockSkew } from '../../inspect/cluster/clocks.ts';
-import { heartbeatLocation, foundOrNull, readIfPermitted } from '../../inspect/cluster/installation.ts';
-import { describeUnreadData } from '../../inspect/cluster/limits.ts';
-import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
-import { namedHolderClues } from '../../inspect/cluster/pods/holder-pods.ts';
-import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
-import { demandUnknownMessage, addDemand } from '../../inspect/cluster/pods/workload-facts.ts';
+import { recordClockSkew } from '../../inspect/cluster/snapshot/clocks.ts';
+import { heartbeatLocation, readIfPermitted } from '../../inspect/cluster/reading/installation.ts';
+import { describeUnreadData } from '../../inspect/cluster/snapshot/limits.ts';
+import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
+import { namedHolderClues } from '../../inspect/cluster/reading/holder-pods.ts';
+import type { HolderPodClues } from '../../inspect/cluster/snapshot/pods/holder.ts';
+import { demandUnknownMessage, addCandidateFacts } from '../../inspect/cluster/reading/workload-facts.ts';
 import {
   warningIfForbidden,
   listReplicaPods,
-  nullOnKubeError,
   readNodeLease,
   type ReadScope,
-} from '../../inspect/cluster/read.ts';
-import type { ClusterReader } from '../../inspect/cluster/reading.ts';
-import { addReleasers } from '../../inspect/cluster/rows/brief-diagnosis.ts';
-import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
+} from '../../inspect/cluster/reading/read.ts';
+import type { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import { addReleasers } from '../../inspect/cluster/reading/findings/brief-diagnosis.ts';
 import { readStoredLockLosses } from '../../inspect/logs/summary.ts';
 import { forEachConcurrently } from './for-each.ts';
 import { likelyCandidatesFirst, sketchPod } from './likely-pods.ts';
@@ -49,8 +47,10 @@ import { holdersInNamespace, listLeasesElsewhere } from './locks-elsewhere.ts';
 import { NamespaceReader } from './namespaces.ts';
 import { PodLogSearch } from './pod-logs.ts';
 import { readWorkloadOfPod } from './workloads.ts';
-import { dropOtherClusters } from '../../features/diagnosis/other-clusters.ts';
+import { dropOtherClusters } from './other-clusters.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
+import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
+import { nullOnKubeError } from '../../kube-client/errors.ts';
 
 /** Which locks to diagnose in a cluster, and how far back. */
 export interface ClusterQuestion extends ReadScope {
@@ -66,7 +66,7 @@ const podsMax = 100;
  * LIMIT: a ConfigMap or Endpoints lock counts as left behind if the Lease of the same name was renewed this much later. A client that still
  * uses both locks writes them within a moment of each other.
  */
-const movedMs = 5_000;
+const leftBehindMs = 5_000;
 
 const olderLocksUnwatched = `lockwarden has no record of the ConfigMap and Endpoints locks for the time in which the component ${leasesOnlyComponent} was installed`;
 
@@ -94,11 +94,13 @@ export class ClusterEvidenceReader {
   readonly presentPods = new Map<string, string | null>();
   /** The locks in other namespaces that pods of the diagnosed namespace hold, or have held. */
   readonly #elsewhere = new Set<string>();
-  #looksElsewhere = false;
+  #searchesOtherNamespaces = false;
   /** The labels of lockwarden's namespace, which mark the namespaces of policy tests. Read only for `-A`. */
   #ownLabels: Labels = {};
   readonly #namespaces: NamespaceReader;
   readonly #workloads = new Map<Pod, WorkloadObject | null>();
+  /** The consequences of denied reads that a caveat already names. */
+  readonly #warnedOf = new Set<string>();
   readonly #question: ClusterQuestion;
   readonly #evidence: DiagnosisEvidence;
   /** Whether lockwarden has any pod. Null if the user may not list its pods. */
@@ -125,7 +127,7 @@ export class ClusterEvidenceReader {
     this.#evidence.findPod = this.loader.pods.finder(this.locks, this.loader.now());
     await this.#findPods(this.loader.holders());
     addReleasers(this.#evidence, this.loader, this.holders);
-    await this.#ifAllowed(
+    await this.#warnIfForbidden(
       'lockwarden’s log was not read, so only its summary and its Events of the last hour count',
       this.#readOwnLogs(),
     );
@@ -137,26 +139,17 @@ export class ClusterEvidenceReader {
     dropOtherClusters(this.#evidence);
     this.#includeMentioned();
     this.#notePresentPods();
-    await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
+    await this.#warnIfForbidden('whether nodes report is not known', this.#readNodes());
     addRestartLosses(this.#evidence, this.holders, this.pods, (lock) => this.presentPods.get(lock) ?? null);
-    await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
-    const demand = addDemand(this.#evidence.facts, this.#question.client, this.loader, this.losses());
-    await this.#ifAllowed(demandUnknownMessage, demand);
+    await this.#warnIfForbidden('remedies have no command for the workload', this.#readWorkloads());
+    const demand = addCandidateFacts(this.#evidence.facts, this.#question.client, this.loader, this.losses());
+    await this.#warnIfForbidden(demandUnknownMessage, demand);
     for (const [lock, found] of this.loader.durationless.found)
       if (this.holders.has(lock))
         this.stuck.push(...durationlessIncidents(found, this.#evidence.facts, this.nowMs));
   }
 
-  get sources(): readonly LogLineCounts[] {
-    return this.logs.sources;
-  }
-
-  get unlistedKinds(): readonly LockKind[] {
-    return this.loader.unlisted;
-  }
-
-  /** Whether the pods of the namespace were listed. */
-  hasListed(namespace: string): boolean {
+  hasListedPods(namespace: string): boolean {
     return this.#namespaces.hasListed(namespace);
   }
 
@@ -184,16 +177,16 @@ export class ClusterEvidenceReader {
     );
   }
 
-  async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {
+  async #warnIfForbidden(consequence: string, read: Promise<unknown>): Promise<void> {
     const caveats = await warningIfForbidden(consequence, read);
-    if (!this.caveats.some((each) => each.startsWith(consequence))) this.caveats.push(...caveats);
+    if (caveats.length === 0 || this.#warnedOf.has(consequence)) return;
+    this.#warnedOf.add(consequence);
+    this.caveats.push(...caveats);
   }
 
   async #readLocks(): Promise<void> {
     const { namespace, ownNamespace, isNamed } = this.#question;
-    const reading = this.reading;
-    const loader = this.loader;
-    const { locks } = this;
+    const { reading, loader, locks } = this;
     const error = await loader.list(reading);
     if (error !== null) throw error;
     recordClockSkew(
@@ -206,17 +199,19 @@ export class ClusterEvidenceReader {
       const own = await nullOnKubeError(get(reading.client, { ...namespaces, name: ownNamespace }));
       this.#ownLabels = withoutExpiredMarks(labelsOf(own ?? {}), this.nowMs);
     }
-    for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
-    this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
-    if (this.#looksElsewhere && !loader.unlisted.includes('Lease')) await listLeasesElsewhere(reading, locks);
-    await this.#readFacts();
+    for (const history of locks.all()) if (this.#isDiagnosed(history.lock)) this.#addLock(history);
+    const isNamedLockFound = isNamed && this.holders.size > 0;
+    this.#searchesOtherNamespaces = namespace !== null && !isNamedLockFound;
+    if (this.#searchesOtherNamespaces && !loader.unlisted.includes('Lease'))
+      await listLeasesElsewhere(reading, locks);
+    await this.#readSharedFacts();
     await loader.addDurationless(reading);
     for (const [key, { lock, holders }] of loader.durationless.found)
-      if (this.#isAsked(lock)) this.holders.set(key, holders[0]?.identity ?? null);
+      if (this.#isDiagnosed(lock)) this.holders.set(key, holders[0]?.identity ?? null);
     this.caveats.push(...reading.takeLimits().map(describeUnreadData));
   }
 
-  #isAsked(lock: LockRef): boolean {
+  #isDiagnosed(lock: LockRef): boolean {
     return mayBeElectionLock(lock, this.#question.ownNamespace) && this.covers(describeLock(lock));
   }
 
@@ -228,10 +223,10 @@ export class ClusterEvidenceReader {
     const broken = brokenRecordIncident(lock, last, this.nowMs);
     // If the Lease of the same name was renewed later, the program has migrated to it, and the broken lock is only left behind.
     const renewedMs = this.locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
-    if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
+    if (broken !== null && renewedMs <= Date.parse(broken.time) + leftBehindMs) this.stuck.push(broken);
   }
 
-  async #readFacts(): Promise<void> {
+  async #readSharedFacts(): Promise<void> {
     // The shared facts say which pod acquired which lock. Warn that they are unreadable only if a diagnosed Lease has no duration, which is
     // rare. For most other locks, the identity names the pod.
     const isNeeded = [...this.locks.all()].some(
@@ -239,7 +234,7 @@ export class ClusterEvidenceReader {
         lock.kind === 'Lease' &&
         record?.holder != null &&
         record.leaseDurationMs === null &&
-        this.#isAsked(lock),
+        this.#isDiagnosed(lock),
     );
     const read = this.loader.addFacts(this.reading);
     await (isNeeded
@@ -300,7 +295,7 @@ export class ClusterEvidenceReader {
    */
   async #findPods(holders: readonly HolderPodClues[]): Promise<void> {
     const { namespace, ownNamespace } = this.#question;
-    const asked = holders.filter(({ lock }) => this.#isAsked(lock));
+    const asked = holders.filter(({ lock }) => this.#isDiagnosed(lock));
     await this.loader.pods.find(this.reading, asked);
     const others = holders.filter(({ lock }) => this.#mayInclude(lock));
     for (const { lock } of await holdersInNamespace(this.reading, others, this.loader.pods))
@@ -332,7 +327,11 @@ export class ClusterEvidenceReader {
   /** Whether a lock matches the query in all but its namespace. It is then diagnosed if a pod of the diagnosed namespace uses it. */
   #mayInclude(lock: LockRef): boolean {
     const { namespace, ownNamespace, isWanted } = this.#question;
-    if (!this.#looksElsewhere || this.covers(describeLock(lock)) || !mayBeElectionLock(lock, ownNamespace))
+    if (
+      !this.#searchesOtherNamespaces ||
+      this.covers(describeLock(lock)) ||
+      !mayBeElectionLock(lock, ownNamespace)
+    )
       return false;
     return isWanted(describeLock({ ...lock, namespace: namespace ?? '' }));
   }
@@ -351,7 +350,7 @@ export class ClusterEvidenceReader {
    * the user may not list, or whose holder's identity names no pod.
    */
   #includeMentioned(): void {
-    if (!this.#looksElsewhere) return;
+    if (!this.#searchesOtherNamespaces) return;
     const { losses, acquisitions, facts } = withPodsCorrected(withLocksCompleted(this.#evidence));
     for (const { lock, pod } of [...losses, ...acquisitions, ...facts.filter(isCandidateFact)])
       if (!isLockNameIncomplete(lock) && pod?.startsWith(`${this.#question.namespace ?? ''}/`) === true)
@@ -360,7 +359,7 @@ export class ClusterEvidenceReader {
 
   async #readPods(namespaces: readonly string[]): Promise<void> {
     await forEachConcurrently(namespaces, (each) =>
-      this.#ifAllowed('pods were not read', this.#namespaces.readPods(each, this.nowMs)),
+      this.#warnIfForbidden('pods were not read', this.#namespaces.readPods(each, this.nowMs)),
     );
   }
 
@@ -368,7 +367,7 @@ export class ClusterEvidenceReader {
     await this.#readPods(ofPods);
     const ofLocks = [...this.#elsewhere].map((lock) => parseLockRef(lock).namespace);
     for (const each of this.#question.namespace === null ? [null] : [...ofPods, ...ofLocks])
-      await this.#ifAllowed('Events were not read', this.#namespaces.readEvents(each));
+      await this.#warnIfForbidden('Events were not read', this.#namespaces.readEvents(each));
   }
 
   /** The losses of the diagnosed locks in the evidence so far, with duplicates merged. */
@@ -378,7 +377,7 @@ export class ClusterEvidenceReader {
     );
   }
 
-  #losers(): readonly string[] {
+  #losingPods(): readonly string[] {
     return this.losses().flatMap(({ pod }) => pod ?? []);
   }
 
@@ -390,7 +389,7 @@ export class ClusterEvidenceReader {
     const { namespace } = this.#question;
     const { sketches, caveats } = await this.#namespaces.sketchPods(namespace === null);
     const likely = likelyCandidatesFirst(sketches, {
-      losers: this.#losers(),
+      losers: this.#losingPods(),
       holders: [...this.presentPods.values()].filter((pod) => pod !== null),
       lockNamespaces: [...this.holders.keys()].map((lock) => parseLockRef(lock).namespace),
       unclearNamespaces: [...this.presentPods].flatMap(([lock, pod]) =>
@@ -404,8 +403,10 @@ export class ClusterEvidenceReader {
 
   /** Lists the pods in former holders' namespaces, to see whether their workloads still have pods, or hold a lock there. */
   async #readFormerHolders(): Promise<void> {
-    const namespaces = new Set(this.#losers().flatMap((pod) => (pod.includes('/') ? pod.split('/', 1) : [])));
-    const unread = [...namespaces].filter((each) => !this.hasListed(each));
+    const namespaces = new Set(
+      this.#losingPods().flatMap((pod) => (pod.includes('/') ? pod.split('/', 1) : [])),
+    );
+    const unread = [...namespaces].filter((each) => !this.hasListedPods(each));
     const holders = this.loader.holders().filter(({ lock }) => unread.includes(lock.namespace));
     await this.#readPods(unread);
     await this.loader.pods.find(this.reading, holders);
@@ -413,7 +414,7 @@ export class ClusterEvidenceReader {
 
   async #readNodes(): Promise<void> {
     const { client } = this.#question;
-    await forEachConcurrently([...new Set(this.#losers())].slice(0, podsMax), async (pod) => {
+    await forEachConcurrently([...new Set(this.#losingPods())].slice(0, podsMax), async (pod) => {
       const lease = await readNodeLease(client, this.pods.get(pod));
       this.#evidence.facts.push(...factsFromNodeLease(pod, lease, this.nowMs));
     });

@@ -2,20 +2,23 @@
 import { createKubeClient } from '../../kube-client/client.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
-import { unknownLockName, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
+import { unknownLockName, type PartialLockName } from '../../diagnosis/evidence/lock-names.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import { buildDiagnosisReport, type DiagnosisReport } from './report.ts';
 import { formatData } from '../../text/print/data.ts';
 import { supportsColour } from '../../text/print/terminal.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { coverageAsJson } from '../../features/summary/coverage.ts';
-import { processIo, type CommandIo } from '../cli/io.ts';
+import { readClusterClock } from '../cli/cluster-clock.ts';
+import { localTimeZone } from '../cli/local-time-zone.ts';
+import { parsePeriod } from '../cli/period.ts';
+import type { CommandIo } from '../cli/io.ts';
 import { parseLockArgument } from '../cli/lock-name.ts';
 import { ProgressLine } from '../cli/progress.ts';
 import { auditSourceOf } from '../output/audit-logs.ts';
 import { renderDiagnosisReport } from './diagnosis-text.ts';
-import { parseSince } from '../cli/review-io.ts';
+import { askedPeriodOf } from '../cli/review-io.ts';
 import { diagnoseNeedsCluster } from './sources.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
@@ -36,19 +39,20 @@ export interface DiagnoseOptions extends KubeconfigFlags {
  * @throws LockwardenError if none of the given files can be used
  * @throws KubeError if no kind of lock can be listed
  */
-export async function runDiagnoseCommand(
-  options: DiagnoseOptions,
-  io: CommandIo = processIo(),
-): Promise<number> {
+export async function runDiagnoseCommand(options: DiagnoseOptions, io: CommandIo): Promise<number> {
   const asked = scopeOf(options);
-  const sinceAgoMs = parseSince(options.since);
+  // An invalid `--since` is rejected before the first request.
+  parsePeriod(options, { nowMs: io.clock.wallMs(), zone: localTimeZone() });
   const config = diagnoseNeedsCluster(options) ? kubeconfigOf(options) : null;
-  const namespace =
-    asked.namespace ??
-    (config === null || options.allNamespaces ? null : parseNamespace(contextNamespace(config)));
+  const usesContext = config !== null && !options.allNamespaces;
+  const namespace = asked.namespace ?? (usesContext ? parseNamespace(contextNamespace(config)) : null);
   if ([...options.log, ...options.auditLog].filter((file) => file === '-').length > 1)
     throw usageError('give `-` once only');
   const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
+  const needsClock = config !== null && options.since !== undefined;
+  const clock = needsClock ? await readClusterClock(options, io.clock) : io.clock;
+  const { fromMs, nowMs } = askedPeriodOf(options, { ...io, clock });
+  const sinceAgoMs = fromMs === null ? null : Math.max(1, nowMs - fromMs);
   const client = config && createKubeClient(config);
   const report = await buildDiagnosisReport({
     scope: { ...asked, namespace: namespace ?? unknownLockName.namespace },
@@ -85,7 +89,7 @@ function scopeOf({
   return { ...named, kind: named.kind?.toLowerCase() ?? unknownLockName.kind };
 }
 
-/** The report as JSON and YAML have it. docs/reference/json.md#diagnose describes these keys. */
+/** The report as JSON and YAML have it. docs/reference/logs.md#diagnose describes these keys. */
 function dataOf({
   sinceMs,
   incidents,

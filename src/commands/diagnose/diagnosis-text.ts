@@ -1,13 +1,15 @@
 /** Formats the report of `lockwarden diagnose` as text. */
-import type { LockLossIncident, OtherFailures } from '../../features/diagnosis/incident.ts';
-import { describePartlyNamedLock } from '../../features/diagnosis/lock-names.ts';
-import type { WaitingCandidate } from '../../features/diagnosis/waiting.ts';
+import type { LockLossIncident, OtherFailures } from '../../diagnosis/incidents/incident.ts';
+import { describePartlyNamedLock } from '../../diagnosis/evidence/lock-names.ts';
+import type { WaitingCandidate } from './waiting.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 import type { DiagnosisReport } from './report.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import { describeCoverage, isFullyCovered, type TimeCoverage } from '../../features/summary/coverage.ts';
+import { joinParagraphs } from '../output/report-text.ts';
 import { formatFirstFindings } from '../output/finding-text.ts';
 import { formatIncidents, describeLossCounts, formatLossTime } from '../output/incident-text.ts';
 import { workParagraphs, workHeadline } from './work-text.ts';
@@ -27,18 +29,18 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const { findings, abandoned, work, otherFailures, writers, sources, coverage, caveats } = report;
   const incidents = report.incidents.filter((each) => !isShownAsWork(each, report));
   const { isWide = false } = asked;
-  const isAnswered = hasFault(incidents) || (work?.concurrent.length ?? 0) > 0;
+  const hasFoundFault = hasFault(incidents) || (work?.concurrent.length ?? 0) > 0;
   const remedied = lastRemedies(incidents);
-  const stepped = isWide ? remedied : remedied.slice(-1);
+  const withSteps = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
   const ofWork = workParagraphs(work, colour);
   // Shared identities come first, because the long advice for other incidents would bury them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
   );
-  const ofIncidents = [shared, lost].flatMap((each) => formatIncidents(each, colour, stepped));
+  const ofIncidents = [shared, lost].flatMap((each) => formatIncidents(each, colour, withSteps));
   const paragraphs = [
-    withProblems(firstLine({ ...report, incidents }, asked), findings, isAnswered),
+    withProblemCount(firstLine({ ...report, incidents }, asked), findings, hasFoundFault),
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
     formatFirstFindings(findings, createTextStyler(colour)).join('\n'),
     listOf(
@@ -49,7 +51,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
       abandoned.map(({ lock, abandoned: why = '' }) => `${lock}: ${why}`),
     ),
     listOf('Failed requests that are not known to have cost a lock:', otherFailures.map(failuresText)),
-    isAnswered && !isWide
+    hasFoundFault && !isWide
       ? ''
       : listOf('Waiting for a lock, as a healthy standby does too:', report.waiting.map(waitingText)),
     listOf(
@@ -62,15 +64,12 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     [
       isWide ? listOf('Read:', sources.map(sourceText), Infinity) : '',
       // That no lost leader was found means little without the period that is covered.
-      ...(coverage === null || (isAnswered && !isWide) ? [] : seenLines(coverage)),
+      ...(coverage === null || (hasFoundFault && !isWide) ? [] : seenLines(coverage)),
     ].join('\n'),
     listOf('Not known:', caveats, Infinity),
-    isAnswered ? moreRemedies(isWide ? [] : remedied.slice(0, -1)) : `Next: ${nextStep(report)}`,
+    hasFoundFault ? moreRemedies(isWide ? [] : remedied.slice(0, -1)) : `Next: ${nextStep(report)}`,
   ];
-  return `${paragraphs
-    .map((each) => each.trim())
-    .filter((each) => each !== '')
-    .join('\n\n')}\n`;
+  return joinParagraphs(paragraphs.map((each) => each.trim()));
 }
 
 /**
@@ -106,26 +105,28 @@ function hasFault(incidents: readonly LockLossIncident[]): boolean {
  * Adds the number of locks with problems to the first line. If no leader was lost, it comes first, so that nobody stops reading at "No
  * incident".
  */
-function withProblems(line: string, findings: DiagnosisReport['findings'], isAnswered: boolean): string {
+function withProblemCount(
+  line: string,
+  findings: DiagnosisReport['findings'],
+  hasFoundFault: boolean,
+): string {
   const { size } = new Set(findings.map(({ lock }) => lock));
   if (size === 0) return line;
-  return isAnswered
+  return hasFoundFault
     ? `${line} ${countWithNoun(size, 'lock has another problem', 'locks have other problems')}.`
     : `${countWithNoun(size, 'lock has a problem', 'locks have problems')}. ${line}`;
 }
 
-function firstLine(
-  { incidents, work, otherFailures, sinceMs, coverage, caveats, hasLock }: DiagnosisReport,
-  { name, namespace }: Asked,
-): string {
+function firstLine(report: DiagnosisReport, { name, namespace }: Asked): string {
+  const { incidents, work, otherFailures, sinceMs, hasLock, isCut } = report;
   const place = namespace === null ? '' : ` in ${namespace}`;
   const scope = `${place}${sinceMs === null ? '' : ` since ${formatRfc3339Seconds(sinceMs)}`}`;
   const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
   const atOnce = workHeadline(work?.concurrent ?? [], scope);
-  if (atOnce !== '')
-    return `${atOnce}${hasFault(incidents) ? ` ${describeLossCounts(incidents)}.` : ''} Times are UTC.`;
+  const counts = `${isCut ? 'At least ' : ''}${describeLossCounts(incidents)}`;
+  if (atOnce !== '') return `${atOnce}${hasFault(incidents) ? ` ${counts}.` : ''} Times are UTC.`;
   if (hasFault(incidents))
-    return `${describeLossCounts(incidents)}${scope}.${incidents.some(({ time }) => formatLossTime(time) !== null) ? ' Times are UTC.' : ''}`;
+    return `${counts}${scope}.${incidents.some(({ time }) => formatLossTime(time) !== null) ? ' Times are UTC.' : ''}`;
   if (failed > 0)
     return `${countWithNoun(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
   const lock = `lock${name === null ? '' : ` called ${printable(name)}`}`;
@@ -133,11 +134,17 @@ function firstLine(
     return `There is no ${lock}${place}, and no incident of one is known.`;
   if (hasLock === 'unknown' && incidents.length === 0)
     return `No ${lock} was found${place}, but not every kind of lock could be listed.`;
-  const but = work?.writes === 0 ? ', but the audit log does not show which pods worked' : '';
+  const timeZone = incidents.length === 0 ? '' : ' Times are UTC.';
+  return `${describeLossCounts(incidents)}${scope}${reservationOf(report)}.${timeZone}`;
+}
+
+/** The clause that weakens "No incident" if the evidence is incomplete. Empty if it is complete. */
+function reservationOf({ work, sinceMs, coverage, caveats }: DiagnosisReport): string {
+  const noWork = work?.writes === 0 ? ', but the audit log does not show which pods worked' : '';
   const hasGaps = coverage !== null && !isFullyCovered(coverage);
-  const isPartly = sinceMs !== null && hasGaps;
-  const doubt = but === '' && (hasGaps || caveats.length > 0) ? ', as far as is known' : '';
-  return `${describeLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+  if (hasGaps && sinceMs !== null) return `, as far as that time was seen${noWork}`;
+  if (noWork !== '') return noWork;
+  return hasGaps || caveats.length > 0 ? ', as far as is known' : '';
 }
 
 /** Says which periods the evidence covers. Without lockwarden, a cluster keeps only scattered records, so incidents may be missing. */
@@ -154,8 +161,8 @@ function nextStep({ findings, otherFailures, waiting, coverage, caveats, hasLock
   if (findings.length > 0) return 'correct the problems above.';
   if (otherFailures.length > 0) return 'if requests still fail, correct what their error names.';
   if (hasLock === null && waiting.length > 0)
-    return 'if the pod that waits should lead, run `lockwarden diagnose` in its namespace without --log: that shows whether the holder is alive, and which workload it belongs to.';
-  if (hasLock === 'no') return '`lockwarden locks -A` lists the locks that exist.';
+    return `if the pod that waits should lead, run ${inlineStep`lockwarden diagnose`} in its namespace without --log: that shows whether the holder is alive, and which workload it belongs to.`;
+  if (hasLock === 'no') return `${inlineStep`lockwarden locks -A`} lists the locks that exist.`;
   if (hasLock === 'unknown') return 'ask for the missing permissions, or try again.';
   if (hasLock === null)
     return 'if you expected an incident, check the lock’s name and -n, and that the logs cover that time.';
@@ -168,7 +175,8 @@ function nextStep({ findings, otherFailures, waiting, coverage, caveats, hasLock
 function failuresText({ lock, count, first, last, message }: OtherFailures): string {
   const from = formatLossTime(first);
   const to = formatLossTime(last);
-  const when = from === null || to === null ? '' : count === 1 ? ` at ${to}` : ` from ${from} to ${to}`;
+  const period = count === 1 ? ` at ${to}` : ` from ${from} to ${to}`;
+  const when = from === null || to === null ? '' : period;
   return `${describePartlyNamedLock(lock)}: ${count}${when}${count === 1 ? '' : ', the last'} with: ${message}`;
 }
 
@@ -183,11 +191,8 @@ function sourceText({ name, lines, electionLines, otherLines }: LogLineCounts): 
 }
 
 function listOf(title: string, lines: readonly string[], max = linesMax): string {
-  const left =
-    lines.length > max
-      ? [`${countWithNoun(lines.length - max, 'more is', 'more are')} left out: -o json`]
-      : [];
-  return lines.length === 0
-    ? ''
-    : [title, ...[...left, ...lines.slice(-max)].map((line) => `  ${printable(line)}`)].join('\n');
+  if (lines.length === 0) return '';
+  const excess = lines.length - max;
+  const leftOut = excess > 0 ? [`${countWithNoun(excess, 'more is', 'more are')} left out: -o json`] : [];
+  return [title, ...[...leftOut, ...lines.slice(-max)].map((line) => `  ${printable(line)}`)].join('\n');
 }

@@ -1,10 +1,10 @@
 /** Reads the evidence for `lockwarden diagnose` from the log files and audit logs that the user names. */
 import { createReadStream } from 'node:fs';
 import { parseLockRef, describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
-import type { WriterRun } from '../../features/diagnosis/audited-locks.ts';
-import { isCandidateFact, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
-import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
-import { OverlapDetector } from '../../features/diagnosis/work/overlaps.ts';
+import type { WriterRun } from '../../inspect/audit-logs/audited-locks.ts';
+import { isCandidateFact, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
+import { isLockNameIncomplete } from '../../diagnosis/evidence/lock-names.ts';
+import { OverlapDetector } from '../../inspect/audit-logs/work/overlaps.ts';
 import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
 import { auditedWritesOf, targetKindOf } from '../../inspect/audit-logs/audit-event.ts';
 import { lockEventFilter, diagnosisFilter, filterFieldsOf } from '../../inspect/audit-logs/audit-filters.ts';
@@ -16,18 +16,24 @@ import { PodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
 import { inputCaveats, describeDamagedEvents } from '../../inspect/past-writes/caveats.ts';
 import { IncidentAudit } from '../../inspect/audit-logs/incident-audit.ts';
 import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
+import { longLinesMessage } from '../../text/input/looks-like.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import type { TimePeriod } from '../../features/summary/coverage.ts';
-import type { LoggedHolderChange } from '../../inspect/logs/entry.ts';
-import { addStoredChanges, readLogAsEvidence, type LogLineCounts } from '../../inspect/logs/log-evidence.ts';
+import { subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
+import {
+  addStoredChanges,
+  addToEvidence,
+  readLogAsEvidence,
+  type LogLineCounts,
+  type LogStatistics,
+} from '../../inspect/logs/log-evidence.ts';
+import { NewestRecords } from './newest-records.ts';
+import type { WorkQuestion } from './work.ts';
 
-interface FilesQuestion {
+interface FilesQuestion extends Omit<WorkQuestion, 'sinceMs'> {
   readonly logs: readonly string[];
   readonly audit: AuditLogSource;
-  readonly ownNamespace: string;
   readonly nowMs: number;
-  readonly scope: PartialLockName;
-  readonly isWanted: (lock: string) => boolean;
 }
 
 /** What the files show besides the evidence, such as the periods that they cover. */
@@ -36,6 +42,8 @@ export interface FilesReading {
   readonly seen: TimePeriod[];
   readonly writers: WriterRun[];
   readonly caveats: string[];
+  /** Whether a limit has left out something that may be about the requested locks. */
+  isCut: boolean;
   /** Finds pods that wrote at once. Null if no audit log was given. */
   overlaps: OverlapDetector | null;
   /** Whether the user asked about the lock, or pods of the diagnosed namespace use it in another one. */
@@ -55,23 +63,22 @@ export async function readFileEvidence(
 ): Promise<FilesReading> {
   const { scope, isWanted } = question;
   const elsewhere = new Set<string>();
+  /** Adds a lock that pods of the diagnosed namespace use, if it matches the question in all but its namespace. */
   const include = (lock: string): void => {
-    const ifHere = (): string => describeLock({ ...parseLockRef(lock), namespace: scope.namespace });
-    if (!isLockNameIncomplete(lock) && !isWanted(lock) && isWanted(ifHere())) elsewhere.add(lock);
+    if (isLockNameIncomplete(lock) || isWanted(lock)) return;
+    if (isWanted(describeLock({ ...parseLockRef(lock), namespace: scope.namespace }))) elsewhere.add(lock);
   };
   const reading: FilesReading = {
     sources: [],
     seen: [],
     writers: [],
     caveats: [],
+    isCut: false,
     overlaps: null,
     covers: (lock) => isWanted(lock) || elsewhere.has(lock),
     doubts: [],
   };
-  const changes = [];
-  for (const file of new Set(question.logs))
-    changes.push(await readOneLog(file, question, evidence, reading));
-  addStoredChanges(evidence, changes.flat());
+  await readLogs(question, evidence, reading);
   const attempts = evidence.facts.filter(isCandidateFact);
   for (const { lock, pod } of [...evidence.losses, ...evidence.acquisitions, ...attempts])
     if (pod?.startsWith(`${scope.namespace}/`) === true) include(lock);
@@ -79,49 +86,82 @@ export async function readFileEvidence(
   return reading;
 }
 
-async function readOneLog(
-  file: string,
-  { audit, nowMs }: FilesQuestion,
+async function readLogs(
+  question: FilesQuestion,
   evidence: DiagnosisEvidence,
-  { sources, seen, caveats }: FilesReading,
-): Promise<readonly LoggedHolderChange[]> {
-  const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : createReadStream(file));
-  const {
-    lines,
-    own,
-    election,
-    signs,
-    dropped,
-    changes,
-    seen: periods,
-  } = await readLogAsEvidence(evidence, chunks, {
-    file,
-    pod: null,
-    nowMs,
-  });
-  sources.push({
-    name: inputFileName(file),
-    lines,
-    electionLines: election,
-    otherLines: own + signs,
-  });
-  const name = `\`${inputFileName(file)}\``;
-  if (own + election + signs === 0)
-    caveats.push(
-      lines === 0
-        ? `${name} is empty`
-        : `${name} has no line of lockwarden or about an election${audit.files.length === 0 ? '; for an audit log, use --audit-log' : ''}`,
+  reading: FilesReading,
+): Promise<void> {
+  const { logs, audit, nowMs, isWanted } = question;
+  const newest = new NewestRecords(isWanted);
+  const seen: TimePeriod[] = [];
+  for (const file of new Set(logs)) {
+    const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : createReadStream(file));
+    const log = await readLogAsEvidence(evidence, chunks, { file, pod: null, nowMs }, (record) =>
+      newest.add(record),
     );
-  else if (periods.length > 0) seen.push(...periods);
-  else if (election > 0)
-    caveats.push(
-      `${name} has no times, so it cannot be compared with other evidence: save it with \`kubectl logs --timestamps\``,
-    );
+    const name = inputFileName(file);
+    reading.sources.push({
+      name,
+      lines: log.lines,
+      electionLines: log.election,
+      otherLines: log.own + log.signs,
+    });
+    reading.caveats.push(...caveatsOf(`\`${name}\``, log, question));
+    reading.isCut ||= log.dropped + log.tooLong > 0;
+    if (hasEvidence(log)) seen.push(...log.seen);
+  }
+  const records = newest.end();
+  for (const record of records) addToEvidence(evidence, record);
+  addStoredChanges(
+    evidence,
+    records.filter((record) => record.kind === 'change'),
+  );
+  reading.seen.push(...coveredPartsOf(seen, newest.incompleteUntilMs));
+  reading.isCut ||= newest.leftOut.wanted > 0;
+  reading.caveats.push(...describeLeftOut(newest.leftOut));
+}
+
+/** Whether a log has lines of lockwarden, lines about an election, or signs of a cause. */
+function hasEvidence({ own, election, signs }: LogStatistics): boolean {
+  return own + election + signs > 0;
+}
+
+function* caveatsOf(name: string, log: LogStatistics, { audit }: FilesQuestion): Generator<string> {
+  const { lines, tooLong, dropped, election, seen } = log;
+  if (lines === 0) {
+    yield tooLong === 0 ? `${name} is empty` : `${name} cannot be read: ${longLinesMessage}`;
+    return;
+  }
+  if (tooLong > 0)
+    yield `${name} has ${countWithNoun(tooLong, 'line')} of more than 20 MiB, which cannot be read`;
   if (dropped > 0)
-    caveats.push(
-      `${name} is too long, and its last ${countWithNoun(dropped, 'line')} about an election were not used: split it`,
-    );
-  return changes;
+    yield `${name} is too long, and its last ${countWithNoun(dropped, 'line')} about an election were not used: split it, and give each part by itself`;
+  else if (!hasEvidence(log))
+    yield `${name} has no line of lockwarden or about an election${audit.files.length === 0 ? '; for an audit log, use --audit-log' : ''}`;
+  if (election > 0 && seen.length === 0)
+    yield `${name} has no times, so it cannot be compared with other evidence: save it with ${inlineStep`kubectl logs --timestamps`}`;
+}
+
+/** The parts of `seen` after `incompleteUntilMs`, the time up to which records were left out. The report still spans all of `seen`. */
+function coveredPartsOf(
+  seen: readonly TimePeriod[],
+  incompleteUntilMs: number | null,
+): readonly TimePeriod[] {
+  if (incompleteUntilMs === null) return seen;
+  return [
+    ...subtractPeriods(seen, [{ fromMs: 0, toMs: incompleteUntilMs }]),
+    ...seen.flatMap(emptyPeriodsAround),
+  ];
+}
+
+function describeLeftOut({ wanted, others }: NewestRecords['leftOut']): readonly string[] {
+  if (wanted > 0)
+    return [
+      `the logs are too long, and the oldest ${countWithNoun(wanted, 'record')} of the busiest locks were left out: name one lock, or give a shorter log`,
+    ];
+  return others > 0
+    ? [`${countWithNoun(others, 'record')} of other locks were left out, because the logs are too long`]
+    : [];
 }
 
 const noRequest = 'the audit log has no request for such a lock: check the name, and -n';
@@ -143,7 +183,7 @@ async function readAudit(
   const pods = new PodRequestReader((request, role) => overlaps.add(request, role), history);
   const tests = new PolicyTestRequests();
   let events = 0;
-  let hidden: string | undefined;
+  let hiddenLock: string | undefined;
   let reads = 0;
   // Successful reads are only noticed here, because parsing them all would be slow.
   const matches = (request: AuditRequestFields): boolean => {
@@ -155,7 +195,7 @@ async function readAudit(
     if (tests.includes(event)) return;
     audit.read(event);
     pods.read(event);
-    hidden ??= hiddenRecordsIn(event).find(isWanted);
+    hiddenLock ??= hiddenRecordsIn(event).find(isWanted);
   });
   pods.end();
   reading.overlaps = overlaps;
@@ -165,6 +205,7 @@ async function readAudit(
   for (const loss of losses) evidence.losses.push(loss);
   for (const fact of facts) evidence.facts.push(fact);
   const { locks, writers, isCut } = audit.locks;
+  reading.isCut ||= isCut;
   for (const lock of audit.locks.locksUsedFrom(scope.namespace)) include(lock);
   for (const each of writers) if (reading.covers(each.lock)) reading.writers.push(each);
   reading.sources.push({
@@ -176,17 +217,17 @@ async function readAudit(
   const incomplete = [...audit.incomplete].filter(reading.covers);
   if (counts.span != null)
     reading.seen.push(...(incomplete.length === 0 ? [counts.span] : emptyPeriodsAround(counts.span)));
-  const isNamedHidden = hidden !== undefined && !isLockNameIncomplete(scope.name);
+  const isNamedLockHidden = hiddenLock !== undefined && !isLockNameIncomplete(scope.name);
   if (!locks.some(reading.covers)) {
-    if (locks.length > 0 && !isNamedHidden) reading.doubts.push(noRequest);
-    if (hidden !== undefined)
+    if (locks.length > 0 && !isNamedLockHidden) reading.doubts.push(noRequest);
+    if (hiddenLock !== undefined)
       reading.doubts.push(
-        `the audit log has ${hidden} without its content, so it does not show whether that is a lock, or who held it: give the logs of the candidates with --log`,
+        `the audit log has ${hiddenLock} without its content, so it does not show whether that is a lock, or who held it: give the logs of the candidates with --log`,
       );
   }
   const caveats = [
     ...inputCaveats(counts),
-    locks.length === 0 && !isNamedHidden && 'the audit log has no request for a lock: check its policy',
+    locks.length === 0 && !isNamedLockHidden && 'the audit log has no request for a lock: check its policy',
     incomplete.length > 0 &&
       `the audit log lacks writes to ${countWithNoun(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
     reading.writers.length > 0 && withoutContent,
@@ -207,7 +248,7 @@ function hiddenRecordsIn(event: AuditEvent): readonly string[] {
   );
 }
 
-/** Tells the report which time an incomplete audit log spans, without counting any of it as covered. */
+/** Tells the report which time an incomplete log spans, without counting any of it as covered. */
 function emptyPeriodsAround({ fromMs, toMs }: TimePeriod): readonly TimePeriod[] {
   return [fromMs, toMs].map((atMs) => ({ fromMs: atMs, toMs: atMs }));
 }

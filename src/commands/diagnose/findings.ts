@@ -1,16 +1,17 @@
 /** Adds the problems that `lockwarden locks` finds to `lockwarden diagnose`, so that a user need not run both commands. */
 import { describeLock, parseLockRef } from '../../core/lock.ts';
 import { isOwnLock } from '../../core/names/neighbours.ts';
-import { findCandidatesByLock, listedPodOf } from '../../features/diagnosis/candidates.ts';
-import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
-import type { LockLossDiagnosis, LockLossIncident } from '../../features/diagnosis/incident.ts';
-import { describeRivals } from '../../features/diagnosis/rivals.ts';
+import { findCandidatesByLock, listedPodOf } from '../../diagnosis/candidates/candidates.ts';
+import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
+import type { LockLossDiagnosis, LockLossIncident } from '../../diagnosis/incidents/incident.ts';
+import { describeRivals } from '../../diagnosis/candidates/rivals.ts';
 import type { FindingCode, LockProblem } from '../../inspect/locks/finding-codes.ts';
-import { claimsNobodyStands, findingsOf } from '../../inspect/locks/lock-findings.ts';
-import { unreadDataLines } from '../../inspect/cluster/limits.ts';
-import { readLockContext } from '../../inspect/cluster/read-cluster.ts';
-import { summarizeLosses } from '../../inspect/cluster/rows/brief-diagnosis.ts';
-import { readFindingEvidence } from '../../inspect/cluster/rows/read-findings.ts';
+import { claimsNoCandidate, findingsOf } from '../../inspect/locks/lock-findings.ts';
+import { firstOfEach } from '../../runtime/lists.ts';
+import { unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
+import { readLockContext } from '../../inspect/cluster/reading/read-cluster.ts';
+import { summarizeLosses } from '../../inspect/cluster/reading/findings/brief-diagnosis.ts';
+import { readFindingEvidence } from '../../inspect/cluster/reading/findings/read-findings.ts';
 import { problemsOfAllLocks } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 
@@ -40,7 +41,7 @@ export async function readLockProblems(
       ({ lock, code }) =>
         cluster.covers(lock) &&
         !isOwnLock(parseLockRef(lock), ownNamespace) &&
-        !(claimsNobodyStands(code) && cluster.isLockedOut(lock)),
+        !(claimsNoCandidate(code) && cluster.isLockedOut(lock)),
     ),
     caveats: reasons.length === 0 ? [] : [`findings may be missing: ${reasons.join('; ')}`],
   };
@@ -53,7 +54,7 @@ export function findSharedLocks(
 ): readonly LockProblem[] {
   const pods = [...(cluster?.pods.values() ?? [])].map(listedPodOf);
   return [
-    ...findCandidatesByLock(evidence, pods, (namespace) => cluster?.hasListed(namespace) === true),
+    ...findCandidatesByLock(evidence, pods, (namespace) => cluster?.hasListedPods(namespace) === true),
   ].flatMap(([lock, candidates]) =>
     findingsOf({ 'two-workloads': describeRivals(lock, candidates) }).map((finding) => ({
       lock,
@@ -80,7 +81,7 @@ export function withoutRepeats(
   { incidents, abandoned }: Pick<LockLossDiagnosis, 'incidents' | 'abandoned'>,
 ): readonly LockProblem[] {
   const byLock = Map.groupBy([...incidents, ...abandoned], ({ lock }) => lock);
-  return [...Map.groupBy(problems, ({ lock, code }) => `${lock} ${code}`).values()]
-    .flatMap((same) => same.slice(0, 1))
-    .filter(({ lock, code }) => !(byLock.get(lock) ?? []).some((each) => repeatedBy[code]?.(each) === true));
+  return firstOfEach(problems, ({ lock, code }) => `${lock} ${code}`).filter(
+    ({ lock, code }) => !(byLock.get(lock) ?? []).some((each) => repeatedBy[code]?.(each) === true),
+  );
 }

@@ -25,8 +25,8 @@ export function addDiagnoseCommand(program: CliCommand): void {
     )
     .option('-A, --all-namespaces', 'all namespaces', false)
     .option(
-      '--since <duration>',
-      'only incidents newer than this: 30m, 12h, 7d; by default 24h for a cluster, and no limit for files',
+      '--since <time>',
+      'only incidents newer than this: 12h, 7d, 22:00, 2026-03-01; by default 24h for a cluster, and no limit for files',
     )
     .addOption(files('--log <file...>', 'a log of lockwarden or of a candidate (`-`: standard input)'))
     .addOption(files('--audit-log <file...>', 'an audit log of an API server'))
@@ -35,7 +35,7 @@ export function addDiagnoseCommand(program: CliCommand): void {
     .addHelpText('after', examples)
     .runs(async () => {
       const { runDiagnoseCommand: diagnose } = await import('./diagnose.ts');
-      return (options: DiagnoseOptions) => diagnose(separateLockArgument(options));
+      return (options: DiagnoseOptions, io) => diagnose(separateLockArgument(options), io);
     });
 }
 
@@ -49,16 +49,14 @@ export function separateLockArgument(options: DiagnoseOptions): DiagnoseOptions 
   const { lock: given, log, auditLog } = options;
   if (given !== undefined && ![...log, ...auditLog].includes(given) && mayBeLog(given))
     throw usageError(`\`${given}\` is a file, not a lock: ${howToGiveFiles}`);
+  if (given !== undefined) return options;
+  // The first word after a flag is always a file.
   const isLock = (word: string, index: number): boolean =>
     index > 0 && /^[a-zA-Z0-9]/.test(word) && !logFileName.test(word) && !existsSync(word);
-  const lock =
-    options.lock === undefined
-      ? [...options.log.filter(isLock), ...options.auditLog.filter(isLock)][0]
-      : undefined;
+  const [lock] = [...log.filter(isLock), ...auditLog.filter(isLock)];
+  if (lock === undefined) return options;
   const files = (words: readonly string[]): readonly string[] => words.filter((each) => each !== lock);
-  return lock === undefined
-    ? options
-    : { ...options, lock, log: files(options.log), auditLog: files(options.auditLog) };
+  return { ...options, lock, log: files(log), auditLog: files(auditLog) };
 }
 
 /**

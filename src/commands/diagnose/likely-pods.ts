@@ -4,8 +4,8 @@
  */
 import type { Pod } from '../../kube-client/objects.ts';
 import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
-import { guessWorkloadKey } from '../../features/diagnosis/abandoned.ts';
-import { parseOptionalTimestampMs, namespacedPodName } from '../../features/diagnosis/pod-facts.ts';
+import { guessWorkloadKey } from '../../diagnosis/evidence/workloads.ts';
+import { parseOptionalTimestampMs, namespacedPodName } from '../../diagnosis/evidence/pod-facts.ts';
 
 /** The current or the previous run of a container. Each run has its own log. */
 export interface ContainerRun {

@@ -5,10 +5,11 @@ import { leases } from '../../kube-client/resources.ts';
 import { addOnNamespace } from '../../policy/add-ons.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
-import type { HolderPodLoader } from '../../inspect/cluster/pods/holder-pods.ts';
-import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
-import { forEachListed, nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
-import type { ClusterReader } from '../../inspect/cluster/reading.ts';
+import type { HolderPodLoader } from '../../inspect/cluster/reading/holder-pods.ts';
+import type { HolderPodClues } from '../../inspect/cluster/snapshot/pods/holder.ts';
+import { forEachListed, type ReadScope } from '../../inspect/cluster/reading/read.ts';
+import type { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import { nullOnKubeError } from '../../kube-client/errors.ts';
 
 /** Adds the Leases of other namespaces to `locks`. If they cannot all be listed, tries those of `kube-system`. */
 export async function listLeasesElsewhere(reading: ClusterReader, locks: LockHistoryStore): Promise<void> {

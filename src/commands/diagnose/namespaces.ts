@@ -5,11 +5,12 @@ import type { Pod } from '../../kube-client/objects.ts';
 import { collectionPath, type ResourceCollection } from '../../kube-client/paths.ts';
 import type { WatchedObject } from '../../kube-client/resource.ts';
 import { coreEvents, pods } from '../../kube-client/resources.ts';
-import { addEventEvidence, addSharingEvidence } from '../../features/diagnosis/event-facts.ts';
-import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
-import { lifecycleFactsOfPod, namespacedPodName } from '../../features/diagnosis/pod-facts.ts';
-import { forEachListed, resultOrKubeError } from '../../inspect/cluster/read.ts';
+import { addEventEvidence, addSharingEvidence } from '../../inspect/cluster/checks/event-facts.ts';
+import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
+import { lifecycleFactsOfPod, namespacedPodName } from '../../diagnosis/evidence/pod-facts.ts';
+import { forEachListed } from '../../inspect/cluster/reading/read.ts';
 import { sketchPod, type PodSketch } from './likely-pods.ts';
+import { resultOrKubeError } from '../../kube-client/errors.ts';
 
 /** LIMIT: the timeout for listing all pods. It suffices for tens of thousands, and leaves the rest of a minute for logs. */
 const listMaxMs = 15_000;
@@ -31,7 +32,7 @@ export class NamespaceReader {
   /** Lists the pods of a namespace, and adds their lifecycles to the evidence. @throws KubeError */
   async readPods(namespace: string, nowMs: number): Promise<void> {
     const resource = { ...pods, namespace };
-    if (!this.#isFirst(resource)) return;
+    if (!this.#markIfUnread(resource)) return;
     const staying = new Set<string>();
     await forEachListed(this.#client, resource, ({ uid, object }) => {
       this.pods.set(namespacedPodName(object), object);
@@ -70,7 +71,7 @@ export class NamespaceReader {
    */
   async readEvents(scope: string | null): Promise<void> {
     const resource = { ...coreEvents, namespace: scope };
-    if (!this.#isFirst(resource)) return;
+    if (!this.#markIfUnread(resource)) return;
     await forEachListed(this.#client, resource, ({ namespace, object }) => {
       addSharingEvidence(this.#evidence, object);
       addEventEvidence(
@@ -81,7 +82,8 @@ export class NamespaceReader {
     });
   }
 
-  #isFirst(collection: ResourceCollection<unknown>): boolean {
+  /** Marks the collection as read, and says whether it was unread until now. */
+  #markIfUnread(collection: ResourceCollection<unknown>): boolean {
     const path = collectionPath(collection);
     const isFirst = !this.#askedPaths.has(path);
     this.#askedPaths.add(path);

@@ -1,17 +1,16 @@
 /** Searches the logs of pods for leader elections, within limits on pods and time, and reports which logs it did not read. */
 import { setMaxListeners } from 'node:events';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { KubeError } from '../../kube-client/errors.ts';
-import { emptyEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import { KubeError, resultOrKubeError } from '../../kube-client/errors.ts';
+import { emptyEvidence, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { resultOrKubeError } from '../../inspect/cluster/read.ts';
 import {
   addStoredChanges,
   readLogAsEvidence,
   type LogStatistics,
   type LogLineCounts,
 } from '../../inspect/logs/log-evidence.ts';
-import { podLogApiPath } from '../../inspect/logs/pod-logs.ts';
+import { openPodLog } from '../../inspect/logs/pod-logs.ts';
 import { forEachConcurrently } from './for-each.ts';
 import type { ContainerRun, LikelyCandidatePod, PodSketch } from './likely-pods.ts';
 
@@ -164,9 +163,9 @@ export class PodLogSearch {
   async #readBeginning(request: LogRequest): Promise<void> {
     const old = emptyEvidence();
     const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });
-    const standing = old.facts.filter(({ kind }) => kind === 'stands');
-    this.#evidence.facts.push(...standing);
-    if (standing.length > 0) this.#noteSource(request, counts);
+    const candidacies = old.facts.filter(({ kind }) => kind === 'stands');
+    this.#evidence.facts.push(...candidacies);
+    if (candidacies.length > 0) this.#noteSource(request, counts);
   }
 
   async #read(
@@ -174,14 +173,9 @@ export class PodLogSearch {
     { pod, run: { container, isPrevious, runsSinceMs }, nowMs, signal }: LogRequest,
     flags: Readonly<Record<string, string>>,
   ): Promise<LogStatistics> {
-    const { chunks } = await this.#question.client.stream({
-      method: 'GET',
-      path: podLogApiPath(pod.namespace, pod.key.slice(pod.namespace.length + 1)),
-      query: { ...flags, timestamps: 'true', container, previous: String(isPrevious) },
-      accept: 'application/json, */*',
-      timeoutMs: logTimeoutMs,
-      signal,
-    });
+    const place = { namespace: pod.namespace, name: pod.key.slice(pod.namespace.length + 1) };
+    const query = { ...flags, timestamps: 'true', container, previous: String(isPrevious) };
+    const chunks = await openPodLog(this.#question.client, place, { query, timeoutMs: logTimeoutMs, signal });
     const origin = { file: null, pod: pod.key, container, nowMs, isLive: runsSinceMs !== null };
     return readLogAsEvidence(evidence, chunks, origin);
   }

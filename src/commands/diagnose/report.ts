@@ -1,23 +1,23 @@
 /** Builds the report of `lockwarden diagnose` from log files, a cluster or both. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import type { WriterRun } from '../../features/diagnosis/audited-locks.ts';
-import { emptyEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import type { WriterRun } from '../../inspect/audit-logs/audited-locks.ts';
+import { emptyEvidence, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import {
   diagnoseLockLosses,
   type LockLossDiagnosis,
   type LockLossIncident,
-} from '../../features/diagnosis/incident.ts';
+} from '../../diagnosis/incidents/incident.ts';
 import {
   isLockNameIncomplete,
   formatPartialLockName,
   mayBeSameLock,
   unknownLockName,
   type PartialLockName,
-} from '../../features/diagnosis/lock-names.ts';
-import { belongsToLockout, lockoutIncidents } from '../../features/diagnosis/lockouts.ts';
-import type { RemedyLookups } from '../../features/diagnosis/remedy/remedy.ts';
-import { isUndated } from '../../features/diagnosis/timing.ts';
-import { findWaitingCandidates, type WaitingCandidate } from '../../features/diagnosis/waiting.ts';
+} from '../../diagnosis/evidence/lock-names.ts';
+import { belongsToLockout, lockoutIncidents } from '../../inspect/lockouts/incidents.ts';
+import type { RemedyLookups } from '../../diagnosis/remedies/remedy.ts';
+import { isUndated } from '../../diagnosis/evidence/timing.ts';
+import { findWaitingCandidates, type WaitingCandidate } from './waiting.ts';
 import {
   timeCoverageOf,
   spanningPeriodOf,
@@ -29,7 +29,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
-import { ClusterReader } from '../../inspect/cluster/reading.ts';
+import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
 import type { LockProblem } from '../../inspect/locks/finding-codes.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 import { ClusterEvidenceReader, type ClusterQuestion } from './cluster.ts';
@@ -64,6 +64,8 @@ export interface DiagnosisReport extends LockLossDiagnosis {
   /** The periods that the evidence covers. Null if no period was asked for, and no source has timestamps. */
   readonly coverage: TimeCoverage | null;
   readonly caveats: readonly string[];
+  /** Whether a part of the files was left out because of a limit, so that there may be more incidents. */
+  readonly isCut: boolean;
   /**
    * Whether the cluster has a lock that the user asked about. `unknown`: none was found, but a kind of lock could not be listed. Null: no
    * cluster was read.
@@ -95,36 +97,31 @@ export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise
   const isWanted = (lock: string): boolean => isAskedAbout(lock, question);
   const evidence = emptyEvidence();
   const files = await readFilesInto(evidence, question, isWanted);
+  // The cluster has not been read yet, so these losses are all from the files.
   const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
-  const sinceAgoMs = question.sinceAgoMs ?? (question.cluster && usualSinceMs);
+  const sinceAgoMs = question.sinceAgoMs ?? (question.cluster === null ? null : usualSinceMs);
   const cluster = await readClusterInto(evidence, question, { isWanted, sinceAgoMs: sinceAgoMs ?? 0 });
   const present = cluster && (await readLockProblems(evidence, cluster));
   const nowMs = cluster?.nowMs ?? clock.wallMs();
-  const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
+  const sinceMs = sinceAgoMs === null ? null : nowMs - sinceAgoMs;
   const fromMs = sinceMs ?? 0;
-  const site = { ...(await siteOf(question, cluster)), ...restraintsOf(files, present?.problems) };
-  const { incidents: lost, abandoned, otherFailures } = diagnoseLockLosses(evidence, fromMs, site);
+  const lookups = { ...(await clusterLookups(question, cluster)), ...adviceChecks(files, present?.problems) };
+  const { incidents: lost, abandoned, otherFailures } = diagnoseLockLosses(evidence, fromMs, lookups);
   const renewedMsOf = (lock: string) => cluster?.renewedMsOf(lock) ?? null;
   const lockouts = lockoutIncidents(evidence, lost, renewedMsOf);
   const incidents = withStuck([...lost, ...lockouts], cluster?.stuck ?? [], fromMs);
   const isShown = ({ lock }: { readonly lock: string }): boolean =>
     files.covers(lock) || cluster?.covers(lock) === true;
   const hidden = incidents.filter((each) => !isShown(each));
-  const work =
-    files.overlaps &&
-    buildWorkReport(files.overlaps, {
-      scope,
-      isWanted: files.covers,
-      ownNamespace,
-      sinceMs: fromMs,
-    });
+  const workQuestion = { scope, isWanted: files.covers, ownNamespace, sinceMs: fromMs };
+  const work = files.overlaps && buildWorkReport(files.overlaps, workQuestion);
   const hasLock = cluster && hasLockIn(cluster, scope);
   const notFound = isLockNameIncomplete(scope.name) ? noLock : noSuchLock;
-  const doubts = [...files.doubts, ...(hasLock === 'no' ? [notFound] : [])];
+  const nameDoubts = [...files.doubts, ...(hasLock === 'no' ? [notFound] : [])];
   // Pods that wrote at once, or failed to acquire the lock, show that the name and the namespace are right.
   const isBlocked =
     lockouts.some(isShown) || (cluster?.losses() ?? []).some(({ ending }) => ending === 'blocked');
-  const absent = (work?.concurrent.length ?? 0) > 0 || isBlocked ? [] : doubts;
+  const isNameConfirmed = (work?.concurrent.length ?? 0) > 0 || isBlocked;
   const period = sinceMs === null ? null : { fromMs, toMs: nowMs };
   return {
     sinceMs,
@@ -140,17 +137,18 @@ export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise
       isShown,
     ),
     work,
-    sources: [...files.sources, ...(cluster?.sources ?? [])],
+    sources: [...files.sources, ...(cluster?.logs.sources ?? [])],
     writers: files.writers.filter(({ toMs }) => toMs >= fromMs),
     coverage: coverageWith(files.seen, cluster?.coverage ?? null, period),
     caveats: [
       ...files.caveats,
       ...(work?.caveats ?? []),
       ...otherLocksIn(inFiles, hidden),
-      ...absent,
+      ...(isNameConfirmed ? [] : nameDoubts),
       ...(cluster?.caveats ?? []),
       ...(present?.caveats ?? []),
     ],
+    isCut: files.isCut,
     hasLock,
   };
 }
@@ -216,7 +214,8 @@ function otherLocksIn(
   ];
 }
 
-async function siteOf(
+/** What the remedies may ask about a lock's pods and its present state. Without a cluster, there are no answers. */
+async function clusterLookups(
   { ownNamespace, cluster: asked }: DiagnosisQuestion,
   cluster: ClusterEvidenceReader | null,
 ): Promise<RemedyLookups> {
@@ -229,12 +228,12 @@ async function siteOf(
 }
 
 /** Detects when the usual advice for a lost lock would not help: the former leader kept writing, or the election is off. */
-function restraintsOf(
+function adviceChecks(
   { overlaps }: FilesReading,
   problems: readonly LockProblem[] = [],
-): Pick<RemedyLookups, 'hasWorkedOn' | 'isElectionOff'> {
+): Pick<RemedyLookups, 'wroteAfterLoss' | 'isElectionOff'> {
   return {
-    hasWorkedOn: (loss) => overlaps?.hasWorkedOn(loss) ?? false,
+    wroteAfterLoss: (loss) => overlaps?.wroteAfterLoss(loss) ?? false,
     isElectionOff: (lock) => problems.some((each) => each.lock === lock && each.code === 'no-election'),
   };
 }
@@ -270,15 +269,15 @@ const noSuchLock =
 
 /** Whether the lock may still exist. Records of a lost leader outlive the lock, but a deleted lock needs no cleanup. */
 function mayExist({ lock }: LockLossIncident, cluster: ClusterEvidenceReader | null): boolean {
-  return cluster === null || cluster.holders.has(lock) || cluster.unlistedKinds.length > 0;
+  return cluster === null || cluster.holders.has(lock) || cluster.loader.unlisted.length > 0;
 }
 
 function hasLockIn(
-  { holders, unlistedKinds }: ClusterEvidenceReader,
+  { holders, loader }: ClusterEvidenceReader,
   { kind }: PartialLockName,
 ): 'yes' | 'no' | 'unknown' {
   if (holders.size > 0) return 'yes';
-  const mayBeHidden = unlistedKinds.some(
+  const mayBeHidden = loader.unlisted.some(
     (each) => kind === unknownLockName.kind || kind === each.toLowerCase(),
   );
   return mayBeHidden ? 'unknown' : 'no';

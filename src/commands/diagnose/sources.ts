@@ -1,4 +1,4 @@
-import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 
 interface Sources extends KubeconfigFlags {
   readonly log?: readonly string[];

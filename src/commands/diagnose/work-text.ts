@@ -1,5 +1,5 @@
 /** Formats the part of `lockwarden diagnose` that says whether two pods led at once. */
-import type { OverlapReport } from '../../features/diagnosis/work/concurrent-work.ts';
+import type { OverlapReport } from './concurrent-work.ts';
 import type { WorkReport } from './work.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';

@@ -1,12 +1,12 @@
 /** Reports from an audit log whether two pods of one workload were writing at once, and what the log lacks for that answer. */
 import { serviceAccountOf } from '../../core/holder/identity.ts';
-import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
-import { describeOverlap, type OverlapReport } from '../../features/diagnosis/work/concurrent-work.ts';
-import type { OverlapDetector, UserWrites } from '../../features/diagnosis/work/overlaps.ts';
+import { isLockNameIncomplete, type PartialLockName } from '../../diagnosis/evidence/lock-names.ts';
+import { describeOverlap, type OverlapReport } from './concurrent-work.ts';
+import type { OverlapDetector, UserWrites } from '../../inspect/audit-logs/work/overlaps.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { unknownRequester } from '../../inspect/locks/seen-write.ts';
 
-interface WorkQuestion {
+export interface WorkQuestion {
   readonly scope: PartialLockName;
   readonly isWanted: (lock: string) => boolean;
   readonly ownNamespace: string;
@@ -41,7 +41,7 @@ export function buildWorkReport(overlaps: OverlapDetector, question: WorkQuestio
     locks.length > 0 ? [] : possibleLocks.names,
   );
   const caveats = [
-    ...unseenWork(writes === 0 ? writers : writers.filter(({ locks }) => locks.length > 0), writes),
+    ...unseenWorkCaveats(writes === 0 ? writers : writers.filter(({ locks }) => locks.length > 0), writes),
     possibleLock !== undefined &&
       `whether ${possibleLock} is a lock: it is written like one, but the audit log lacks its content, so a former holder would not be recognised`,
     recent.length < found.length &&
@@ -68,7 +68,8 @@ function isAskedAbout({ user, locks }: UserWrites, { scope, isWanted, ownNamespa
   return locks.some(isWanted) || (account !== null && isInScope && isLockNameIncomplete(scope.name));
 }
 
-function unseenWork(writers: readonly UserWrites[], allWrites: number): readonly (string | false)[] {
+/** The caveats for users whose work the audit log does not show. An entry is false if its caveat does not apply. */
+function unseenWorkCaveats(writers: readonly UserWrites[], allWrites: number): readonly (string | false)[] {
   const usersIn = ([first, ...more]: readonly UserWrites[]): string =>
     `${first?.user ?? 'these pods'}${more.length === 0 ? '' : ` and ${countWithNoun(more.length, 'other user')}`}`;
   const unnamed = writers.filter(({ hasPodNames }) => !hasPodNames);

@@ -2,8 +2,8 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import type { Deployment, Pod } from '../../kube-client/objects.ts';
 import { get } from '../../kube-client/requests.ts';
 import { daemonSets, deployments, statefulSets } from '../../kube-client/resources.ts';
-import type { WorkloadObject } from '../../features/diagnosis/remedy/deployed.ts';
-import { workloadNameOf } from '../../inspect/cluster/pods/workloads.ts';
+import type { WorkloadObject } from '../../diagnosis/remedies/deployed.ts';
+import { workloadNameOf } from '../../inspect/cluster/snapshot/pods/workloads.ts';
 
 const kinds = ['deployment', 'statefulset', 'daemonset'] as const;
 const resources = { deployment: deployments, statefulset: statefulSets, daemonset: daemonSets };

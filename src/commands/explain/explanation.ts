@@ -3,8 +3,12 @@ import { decide } from '../../core/decide.ts';
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { deadHolderReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
-import { releaseCommandLine } from '../../core/advice.ts';
+import {
+  deadHolderReportsOf,
+  type DurationlessLock,
+  type HolderPod,
+} from '../../core/locks/durationless-holders.ts';
+import { releaseStep } from '../../core/step.ts';
 import { isHeldOnPurpose, holderTermOf, type HolderProcessState } from '../../core/holder/process.ts';
 import type { Enforcement, ViolationReason } from '../../core/reasons.ts';
 import { ruleContextOf } from '../../core/rules/context.ts';
@@ -31,11 +35,15 @@ import { hasCamelLabel } from '../../inspect/locks/client-form.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { camelPolicyYaml } from '../../inspect/locks/exception.ts';
 import type { LockFinding } from '../../inspect/locks/finding-codes.ts';
-import type { ClusterProblem } from '../../inspect/cluster/causes.ts';
-import { describeUnreadData, unreadDataLines, type UnreadData } from '../../inspect/cluster/limits.ts';
-import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
-import type { HolderPod } from '../../inspect/cluster/pods/pod-index.ts';
+import type { ClusterProblem } from '../../inspect/cluster/checks/causes.ts';
+import {
+  describeUnreadData,
+  unreadDataLines,
+  type UnreadData,
+} from '../../inspect/cluster/snapshot/limits.ts';
+import type { LockWithHolderProcess } from '../../inspect/cluster/reading/one-lock.ts';
 import { durationlessHoldersOf, type DurationlessHolders } from '../../inspect/cluster/rows/lock-rows.ts';
+import { formatStep } from '../../text/print/advice.ts';
 import { datedByWrite, observedAtStart } from './misdated.ts';
 import { candidateRequirementsOf, type CandidateRequirements } from './requirements.ts';
 
@@ -84,7 +92,7 @@ export interface LockExplanation {
   readonly exists: boolean;
   /** Whether the object exists, and is a Lease or has a leader annotation. lockwarden checks no other objects. */
   readonly hasRecord: boolean;
-  /** The program and holders of a durationless lock, which never expires, under their published key. Null for other locks. */
+  /** The program and holders of a durationless lock, which never expires, under the key that the JSON output has for them. Null for other locks. */
   readonly leaseless: ExplainedDurationless | null;
   readonly holder: string | null;
   readonly pod: HolderPod | null;
@@ -127,7 +135,7 @@ export interface LockExplanation {
   readonly gapWhileDown: ExplainedGap | null;
   /** Whether an early takeover also fails in the first seconds of an outage. Null if that is not known. */
   readonly rejectsAtOnce: boolean | null;
-  /** Whether the awake stand-in is known to reject a release that is provably a stranger's. */
+  /** Whether the stand-in, once active in an outage, is known to reject a release by a writer that is provably not the holder. */
   readonly checksReleases: boolean;
   /** The lock's fences. Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
@@ -140,7 +148,7 @@ export interface LockExplanation {
   readonly limits: readonly string[];
 }
 
-type AsExplained =
+type CopiedIntoReport =
   | 'whileDown'
   | 'fences'
   | 'pod'
@@ -151,7 +159,7 @@ type AsExplained =
   | 'isInstalled'
   | 'arePoliciesKnown';
 
-export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExplanation, AsExplained> {
+export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExplanation, CopiedIntoReport> {
   readonly lock: LockRef;
   readonly now: Interval;
   readonly object: unknown;
@@ -162,7 +170,7 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
   readonly effective: EffectivePolicy | null;
   readonly store: PolicyStore;
   /** Whether enough is known about lockwarden's enforcement to simulate a takeover. */
-  readonly isJudgeKnown: boolean;
+  readonly isEnforcementKnown: boolean;
   readonly installedAtMs?: number | undefined;
   readonly cause: ClusterProblem | null;
   readonly limits: readonly UnreadData[];
@@ -190,54 +198,57 @@ const ofMissingDuration = 'it has no duration now, and this holds only if its ne
 
 export const defaultsSource = 'built-in defaults';
 
-export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
-  const { lock, state, effective, cause, limits } = subject;
+export function lockExplanationOf(inputs: ExplanationInputs): LockExplanation {
+  const { lock, state, effective, cause, limits } = inputs;
   const { policies = [], conflicts = [] } = effective ?? {};
   const holder = lockRecordOf(state)?.holder ?? null;
-  const { state: protection, gaps } = subject.protection ?? { state: 'Unknown' as const, gaps: [] };
-  const { gapWhileDown = null, durationless, object, account } = subject;
+  const { state: protection, gaps } = inputs.protection ?? { state: 'Unknown' as const, gaps: [] };
+  const { gapWhileDown = null, durationless, object, account } = inputs;
   return {
     lock: describeLock(lock),
     exists: state !== null,
     hasRecord: state !== null && state.reading.kind !== 'none',
     leaseless: durationless && {
       ...durationlessHoldersOf(durationless),
-      abandoned: deadHolderReportsOf(durationless).map(({ evidence, remedy }) => ({ evidence, remedy })),
+      abandoned: deadHolderReportsOf(durationless, formatStep).map(({ evidence, remedy }) => ({
+        evidence,
+        remedy,
+      })),
     },
     holder,
-    pod: subject.pod,
+    pod: inputs.pod,
     isTakenByDesign: lock.kind === 'Lease' && hasCamelLabel(object),
-    neededPolicy: camelPolicyYaml(lock, object, effective, account, subject.store),
+    neededPolicy: camelPolicyYaml(lock, object, effective, account, inputs.store),
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
-    whileDown: subject.whileDown,
+    whileDown: inputs.whileDown,
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
-    rejectsAtOnce: subject.rejectsAtOnce ?? null,
-    checksReleases: subject.checksReleases ?? false,
-    holderProcess: subject.holderProcess,
-    fences: subject.fences,
-    faults: [...subject.faults, ...(effective === null ? [] : idleValuesOf(effective, lock))],
-    ...(subject.lockoutAdvice !== undefined && { lockoutAdvice: subject.lockoutAdvice }),
-    ifHolderDies: subject.ifHolderDies,
-    releaseCommand: releaseCommandLine(lock),
+    rejectsAtOnce: inputs.rejectsAtOnce ?? null,
+    checksReleases: inputs.checksReleases ?? false,
+    holderProcess: inputs.holderProcess,
+    fences: inputs.fences,
+    faults: [...inputs.faults, ...(effective === null ? [] : ineffectiveRulesOf(effective, lock))],
+    ...(inputs.lockoutAdvice !== undefined && { lockoutAdvice: inputs.lockoutAdvice }),
+    ifHolderDies: inputs.ifHolderDies,
+    releaseCommand: formatStep(releaseStep(lock)),
     limit: unreadDataLines(limits).join('; ') || null,
     limits: limits.map(describeUnreadData),
     guarded: effective !== null,
-    isInstalled: subject.isInstalled,
+    isInstalled: inputs.isInstalled,
     policies: policies.map(describePolicy),
-    arePoliciesKnown: subject.arePoliciesKnown,
+    arePoliciesKnown: inputs.arePoliciesKnown,
     values: effective === null ? [] : valuesOf(effective),
     rules: effective === null ? [] : rulesOf(effective, lock),
     conflicts: conflicts.map(
       ({ field, between, winner }) =>
         `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
     ),
-    takeover: effective !== null && subject.isJudgeKnown ? takeoverOf(subject, effective.settings) : null,
+    takeover: effective !== null && inputs.isEnforcementKnown ? takeoverOf(inputs, effective.settings) : null,
     protection,
-    ...(subject.failure !== undefined && { failure: subject.failure }),
+    ...(inputs.failure !== undefined && { failure: inputs.failure }),
     cause: cause && { answer: cause.answer, headline: cause.headline, why: cause.why, remedy: cause.remedy },
-    findings: subject.findings,
+    findings: inputs.findings,
     gaps: gaps.map(explainGap),
-    exception: protection === 'Enforcing' ? exceptionOf(subject) : null,
+    exception: protection === 'Enforcing' ? exceptionOf(inputs) : null,
   };
 }
 
@@ -262,7 +273,7 @@ function explainGap(gap: ProtectionGap): ExplainedGap {
   return { ...gap, ...describeGap(gap) };
 }
 
-const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
+const causesOfUncheckedWrites: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
 
 /** Each setting with its value and source. The list of rules shows `profile` and `enforcement`. */
 function valuesOf(effective: EffectivePolicy): readonly ExplainedValue[] {
@@ -289,7 +300,7 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly Explai
 }
 
 /** The rules that a policy names, but that have little or no effect without another setting. */
-function idleValuesOf(effective: EffectivePolicy, { kind }: LockRef): readonly string[] {
+function ineffectiveRulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly string[] {
   const { settings, sources, overruled = [] } = effective;
   return (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
     // A floor only keeps a rule as it was, so nobody has asked for more.
@@ -304,18 +315,10 @@ function idleValuesOf(effective: EffectivePolicy, { kind }: LockRef): readonly s
  * Checks a takeover as a replica would, but only by the lock object, the remembered holder of a deleted lock, and whether the holder's
  * process runs.
  */
-function takeoverOf(subject: ExplanationInputs, configured: Settings): ExplainedTakeover {
-  const {
-    lock,
-    memory,
-    now,
-    tombstone,
-    holderPod,
-    protection,
-    installedAtMs,
-    thief = simulatedPodRequester('thief', ''),
-  } = subject;
-  const holderProcess = processForTakeover(subject);
+function takeoverOf(inputs: ExplanationInputs, configured: Settings): ExplainedTakeover {
+  const { lock, memory, now, tombstone, holderPod, protection, installedAtMs } = inputs;
+  const { thief = simulatedPodRequester('thief', '') } = inputs;
+  const holderProcess = processForTakeover(inputs);
   if (protection?.state === 'FailingClosed')
     return {
       outcome: 'Deny',
@@ -323,15 +326,15 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
       reasons: [],
       onlyIf: [],
     };
-  const passesUnjudged = protection?.gaps.some(
-    ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
+  const passesUnchecked = protection?.gaps.some(
+    ({ cause, ways }) => causesOfUncheckedWrites.includes(cause) && ways.includes('Take'),
   );
   // The API server keeps the settings that a replica gave it last, even if the policies have become milder since.
   const inForce: Settings =
     protection?.state === 'StandInOnly'
       ? { ...configured, enforcement: { ...configured.enforcement, PrematureTakeover: 'Deny' } }
       : configured;
-  const settings = passesUnjudged === true ? suspendedSettings(configured) : inForce;
+  const settings = passesUnchecked === true ? suspendedSettings(configured) : inForce;
   const target = { lock, memory, now };
   const theft = simulatedTakeoverWrite(target, victimRecordOf(target), thief);
   const dated =
@@ -342,13 +345,14 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const facts = { ...emptyDecisionFacts, serverNow: now, observation, tombstone, holderPods };
   // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
   const { outcome, violations, expiry } = decide(write, facts, overrideSettings(settings, noRequirements));
-  const told = violations.filter(({ enforcement }) => enforcement !== 'Audit');
-  const warns = violations[0]?.enforcement === 'Warn';
+  const reported = violations.filter(({ enforcement }) => enforcement !== 'Audit');
   const isFree = lockRecordOf(write.before)?.holder == null;
+  const unwarned = isFree ? 'Free' : outcome;
+  const passing = violations[0]?.enforcement === 'Warn' ? 'Warn' : unwarned;
   return {
-    outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
-    messages: told.map(({ message }) => message),
-    reasons: told.map(({ reason }) => reason),
+    outcome: outcome === 'Deny' ? outcome : passing,
+    messages: reported.map(({ message }) => message),
+    reasons: reported.map(({ reason }) => reason),
     ...candidateRequirementsOf(settings, celWriteOf(ruleContextOf(write, facts, settings))),
     ...(expiry.verdict === 'expired' && { hasExpired: true }),
     ...(dated !== null && { countsFromWrite: true }),

@@ -1,6 +1,6 @@
 /**
- * Dates a lease by the stamp of its write, if its renew time is wrong. A replica counts a lease from the write that it saw, whatever renew
- * time that stored, but `explain` has seen no write. Pure.
+ * Dates a lease by its stamp, the time in `managedFields`, if its renew time is wrong. A replica counts a lease from the write that it saw,
+ * whatever renew time that stored, but `explain` has seen no write. Pure.
  */
 import type { RenewalObservation } from '../../core/facts.ts';
 import type { LockState } from '../../core/lock.ts';
@@ -16,7 +16,10 @@ interface Circumstances {
   readonly installedAtMs: number | undefined;
 }
 
-/** The lock with the time of its write as the renew time. Null unless the lease is live, and its renew time is ahead or hides that. */
+/**
+ * Copies the lock with the stamp of its last renewal as the renew time. Null if that is not needed, because the written renew time is
+ * neither ahead of the stamp nor leaves the lease's age without an upper bound. Also null if the copy's lease is not live.
+ */
 export function datedByWrite(
   state: LockState,
   { now, toleranceMs, installedAtMs = 0 }: Circumstances,
@@ -24,11 +27,12 @@ export function datedByWrite(
   const record = lockRecordOf(state);
   const at = lastRenewalStamp(state);
   if (record?.renewTime == null || at === null || at < installedAtMs) return null;
-  // If somebody else has set the time back, that may have been no renewal (E12).
+  // If somebody else has set the time back, that may have been no renewal (E12 in docs/development/evidence.md).
   if (!state.stamps.entries.some((each) => each.ownsRenewTime && each.ownsHolder)) return null;
   const expiry = expiryOf(state, null, now, toleranceMs);
   const isAhead = (record.renewTime.at ?? 0) > at + stampResolutionMs + toleranceMs;
-  if (!isAhead && (expiry.verdict !== 'doubt' || expiry.ageMs.max !== Infinity)) return null;
+  const isAgeUnbounded = expiry.verdict === 'doubt' && expiry.ageMs.max === Infinity;
+  if (!isAhead && !isAgeUnbounded) return null;
   const renewTime = { ...record.renewTime, at };
   const dated: LockState = { ...state, reading: { kind: 'record', record: { ...record, renewTime } } };
   return expiryOf(dated, null, now, toleranceMs).verdict === 'live' ? dated : null;

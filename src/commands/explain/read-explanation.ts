@@ -1,26 +1,35 @@
 /** Reads the data for `lockwarden explain` from a cluster. */
 import { KubeError } from '../../kube-client/errors.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
-import { lookUpHolderProcess } from '../../inspect/cluster/one-lock.ts';
-import { demandUnknownMessage } from '../../inspect/cluster/pods/workload-facts.ts';
-import { requirePolicies } from '../../inspect/cluster/policies.ts';
-import { completeSnapshot, readLockDetails, withPodFailure } from '../../inspect/cluster/read-cluster.ts';
-import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/read.ts';
-import { ClusterReader } from '../../inspect/cluster/reading.ts';
-import { hasLeaderlessLock } from '../../inspect/cluster/rows/read-findings.ts';
+import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
+import { lookUpHolderProcess } from '../../inspect/cluster/reading/one-lock.ts';
+import { demandUnknownMessage } from '../../inspect/cluster/reading/workload-facts.ts';
+import { requirePolicies } from '../../inspect/cluster/reading/policies.ts';
+import {
+  completeSnapshot,
+  readLockDetails,
+  withPodFailure,
+} from '../../inspect/cluster/reading/read-cluster.ts';
+import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import { hasLeaderlessLock } from '../../inspect/cluster/reading/findings/read-findings.ts';
 import { readDualLockFaults, readFenceFaults } from './cluster-faults.ts';
 import { lockExplanationOf, type LockExplanation } from './explanation.ts';
 import { explanationInputsIn } from './subject.ts';
-import { readClockBehindMs } from '../../inspect/cluster/holder-clock.ts';
-import { readHolderDetails } from '../../inspect/cluster/holder-details.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { readHolderClock } from './read-clock.ts';
+import { readHolderDetails } from '../../inspect/cluster/reading/holder-details.ts';
 
 /**
  * Reads all that concerns one lock, and builds its report.
  *
  * @throws KubeError if the lock cannot be read, its namespace does not exist, or a request for policies fails
  */
-export async function readLockExplanation(scope: ReadScope, lock: LockRef): Promise<LockExplanation> {
+export async function readLockExplanation(
+  scope: ReadScope,
+  lock: LockRef,
+  { sleep }: Pick<CommandIo, 'sleep'> = processIo(),
+): Promise<LockExplanation> {
   const reading = await ClusterReader.begin({ ...scope, namespace: lock.namespace });
   const { client } = reading;
   const loader = new LockLoader(reading);
@@ -42,8 +51,9 @@ export async function readLockExplanation(scope: ReadScope, lock: LockRef): Prom
     readFenceFaults(client, lock, hasFences ? { ...found, now: loader.now(), effective } : null),
   );
   const faults = [...(await readDualLockFaults(client, store, lock, found.state)), ...(fenceFaults ?? [])];
-  const read = { lock, state: found.state, nowMs: loader.now().min };
-  const clockBehindMs = await readClockBehindMs(reading, scope.client, read);
+  const requester = parts.context.accounts.get(describeLock(lock)) ?? null;
+  const read = { lock, state: found.state, nowMs: loader.now().min, requester, effective };
+  const clock = await readHolderClock(reading, read, sleep);
   const context = {
     ...parts.context,
     holderDetails: new Map([[describeLock(lock), details]]),
@@ -53,5 +63,5 @@ export async function readLockExplanation(scope: ReadScope, lock: LockRef): Prom
     reading,
     await completeSnapshot(reading, loader, { ...parts, context }),
   );
-  return lockExplanationOf(explanationInputsIn(snapshot, lock, found, faults, clockBehindMs));
+  return lockExplanationOf(explanationInputsIn(snapshot, lock, found, faults, clock));
 }

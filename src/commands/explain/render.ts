@@ -1,8 +1,9 @@
 /** Formats the report of `lockwarden explain`. */
-import { lockKindApiInfo, parseLockRef } from '../../core/lock.ts';
+import { parseLockRef } from '../../core/lock.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
-import { releaseCommandLine as commandFor } from '../../core/advice.ts';
+import { releaseStep } from '../../core/step.ts';
 import { describeFailoverForecast } from '../../features/failover/outlook.ts';
 import { causesWithoutRemedy } from '../../features/protection/gaps.ts';
 import {
@@ -10,8 +11,9 @@ import {
   outageProtections,
   type ProtectionState,
 } from '../../features/protection/protection.ts';
-import { addOnLocksCommand, isAddOnLock } from '../../policy/add-ons.ts';
+import { addOnNamespace, isAddOnLock } from '../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { formatStep, inlineStep, quotedStepNote, shellStep } from '../../text/print/advice.ts';
 import { formatData, type DataFormat } from '../../text/print/data.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { Table, type Column } from '../../text/print/table.ts';
@@ -19,7 +21,7 @@ import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';
 import { camelExplanation } from '../../inspect/locks/exception.ts';
 import { needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
-import { isGuessedElsewhere } from '../../inspect/cluster/pods/pod-index.ts';
+import { isGuessedElsewhere } from '../../inspect/cluster/snapshot/pods/pod-index.ts';
 import { gapsThatMatter, isAbandonedLock } from '../../inspect/cluster/rows/lock-rows.ts';
 import {
   defaultsSource,
@@ -36,10 +38,11 @@ const valueColumns: readonly Column<ExplainedValue>[] = [
   ['FROM', ({ from }) => from],
 ];
 
+const ruleSourceColumn: Column<ExplainedRule> = ['FROM', ({ from }) => from];
 const ruleColumns: readonly Column<ExplainedRule>[] = [
   ['RULE', ({ reason }) => reason],
   ['ENFORCEMENT', ({ enforcement }) => enforcement],
-  ['FROM', ({ from }) => from],
+  ruleSourceColumn,
   ['NEEDS', ({ needs = '' }) => needs.replaceAll('`', '')],
 ];
 
@@ -72,7 +75,7 @@ export function renderExplanation(
         ? [
             ...holderSentences(explanation),
             ...warnings,
-            `To see a policy that covers only add-ons: ${addOnLocksCommand}`,
+            `To see a policy that covers only add-ons: ${shellStep`lockwarden locks -n ${addOnNamespace}`}`,
           ]
         : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
     return [verdict, ...lines, ''].join('\n');
@@ -84,7 +87,7 @@ export function renderExplanation(
       ...holderSentences(explanation),
       ...warnings,
       ...policyLines(explanation),
-      'To see what is missing: lockwarden status',
+      `To see what is missing: ${shellStep`lockwarden status`}`,
       '',
     ].join('\n');
   }
@@ -116,7 +119,7 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
     return [
       `${lock} is not protected: lockwarden finds no election record there.`,
       `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not protected either, and no setting changes that.`,
-      'To see the locks that it knows: lockwarden locks -A',
+      `To see the locks that it knows: ${shellStep`lockwarden locks -A`}`,
     ];
   // Only the full report names the policy that blocks writes while lockwarden is down.
   if (protection === 'FailingClosed') return null;
@@ -134,19 +137,14 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
 }
 
 /** Says what would happen if the holder died. Empty if it is gone already, or its lease has expired or cannot expire. */
-function outlookSentences({
-  ifHolderDies,
-  holderProcess,
-  gaps,
-  findings,
-  takeover,
-}: LockExplanation): readonly string[] {
-  const isMoot =
+function outlookSentences(explanation: LockExplanation): readonly string[] {
+  const { ifHolderDies, holderProcess, gaps, findings, takeover } = explanation;
+  const isPointless =
     holderProcess === 'ended' ||
     takeover?.hasExpired === true ||
     findings[0]?.code === 'abandoned' ||
     gaps[0]?.cause === 'Untimed';
-  return ifHolderDies === null || isMoot ? [] : [describeFailoverForecast(ifHolderDies)];
+  return ifHolderDies === null || isPointless ? [] : [describeFailoverForecast(ifHolderDies)];
 }
 
 /** The findings that other sentences of the report already describe. */
@@ -173,7 +171,7 @@ function policySentences({ policies, arePoliciesKnown }: LockExplanation): reado
 
 function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
   if (neededPolicy === null) return [];
-  const advice = `${camelExplanation}, and lockwarden rejects that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
+  const advice = `${camelExplanation}, and lockwarden rejects that unless the holder is proven to have ended. To allow it, give this policy to ${inlineStep`kubectl apply -f -`}:`;
   return [advice, '', neededPolicy];
 }
 
@@ -208,15 +206,15 @@ function ruleTable(rules: readonly ExplainedRule[], width: number): string {
   const [source, ...others] = new Set(rules.map(({ from }) => from));
   const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
   if (others.length > 0) return new Table(ruleColumns, options).print(rules);
-  const table = new Table(
-    ruleColumns.filter(([title]) => title !== 'FROM'),
-    options,
-  );
+  const columns = ruleColumns.filter((column) => column !== ruleSourceColumn);
+  const table = new Table(columns, options);
   return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
 }
 
+type Verdict = 'protected' | 'partly protected' | 'not protected' | 'frozen' | 'excluded';
+
 /** Says that the lock is `verdict` or, if it does not exist, that it would be. A mistyped name must not look like a lock. */
-function stateThat({ lock, exists }: LockExplanation, verdict: string): string {
+function stateThat({ lock, exists }: LockExplanation, verdict: Verdict): string {
   if (exists) return `${lock} is ${verdict}`;
   return `${lock} does not exist. It would ${verdict === 'not protected' ? 'not be protected' : `be ${verdict}`}`;
 }
@@ -235,7 +233,7 @@ function verdictSentence(explanation: LockExplanation): string {
   return `${stateThat(explanation, verdicts[protection])}: ${meaning}.${but}`;
 }
 
-const verdicts: Readonly<Record<ProtectionState, string>> = {
+const verdicts: Readonly<Record<ProtectionState, Verdict>> = {
   Enforcing: 'protected',
   Partial: 'partly protected',
   WarningOnly: 'not protected',
@@ -247,14 +245,8 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
 };
 
 /** Says what protects the lock while lockwarden is down. Leaves out why the protection is not enough if the report has already said so. */
-function outageSentences({
-  lock,
-  whileDown,
-  gapWhileDown: gap,
-  gaps,
-  rejectsAtOnce,
-  checksReleases,
-}: LockExplanation): readonly string[] {
+function outageSentences(explanation: LockExplanation): readonly string[] {
+  const { lock, whileDown, gapWhileDown: gap, gaps, rejectsAtOnce, checksReleases } = explanation;
   if (whileDown === 'Unknown') return [];
   if (whileDown === 'Nothing' && rejectsAtOnce)
     return [
@@ -264,10 +256,8 @@ function outageSentences({
     ({ cause, ways }) =>
       cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
   );
-  const why =
-    gap === null || isReported
-      ? ''
-      : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
+  const conjunction = whileDown === 'Switch' ? 'but' : 'because';
+  const why = gap === null || isReported ? '' : `, ${conjunction} ${gap.why} (${gap.remedy})`;
   const sentence = `While lockwarden is down, ${outageProtections[whileDown]}${why}.`;
   if (gap?.cause === 'NoStamps' && !isReported) return [`${sentence}\n  ${applyCommand(lock)}`];
   if (whileDown !== 'Switch' || rejectsAtOnce === null) return [sentence];
@@ -287,25 +277,30 @@ function nextSentence(explanation: LockExplanation): string {
   if (explanation.lockoutAdvice !== undefined) return explanation.lockoutAdvice;
   if (cause !== null && (protection === 'Unknown' || protection === 'Enforcing'))
     return printable(cause.remedy);
-  if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
+  if (protection === 'FailingClosed')
+    return `To see why lockwarden does not answer: ${shellStep`lockwarden status`}`;
   if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';
-  const isOpened = gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
-  if (isTakenByDesign && isOpened)
+  const doesPolicyAllowTakeover =
+    gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
+  if (isTakenByDesign && doesPolicyAllowTakeover)
     return `Leave it like this: ${camelExplanation}, and stricter settings would reject that.`;
   const { namespace } = parseLockRef(lock);
   if (gaps[0]?.cause === 'MildRule' && isExcludedNamespace(namespace))
     return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';
   if (gaps[0]?.cause === 'MildRule')
-    return `To protect it: ${gaps[0].remedy}. First see whom that would reject: lockwarden review --may-enforce -n ${namespace}`;
+    return `To protect it: ${gaps[0].remedy}. First see whom that would reject: ${shellStep`lockwarden review --may-enforce -n ${namespace}`}`;
   if (gapsThatMatter(explanation).length > 0) return remedySentence(explanation);
   if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
-    return `It is kept for its last holder until that lease expires. If the holder is dead: ${commandFor(parseLockRef(lock), { force: true })}`;
+    return `It is kept for its last holder until that lease expires. If the holder is dead: ${formatStep(releaseStep(parseLockRef(lock), { force: true }))}`;
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
   if (explanation.findings.some(({ code }) => needsAttention(code)))
-    return `To see the remedies: lockwarden locks -n ${namespace}`;
+    return `To see the remedies: ${shellStep`lockwarden locks -n ${namespace}`}`;
   if (isAbandonedLock(explanation))
-    return `To see whether a pod fails to take it: lockwarden diagnose -n ${namespace}`;
-  return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
+    return `To see whether a pod fails to take it: ${shellStep`lockwarden diagnose -n ${namespace}`}`;
+  if (!exists) return `To see the locks that exist: ${shellStep`lockwarden locks -A`}`;
+  return explanation.limit === null
+    ? 'Nothing needs to be done.'
+    : 'As far as it could be checked, nothing needs to be done.';
 }
 
 function remedySentence({ lock, gaps }: LockExplanation): string {
@@ -323,28 +318,22 @@ function remedySentence({ lock, gaps }: LockExplanation): string {
  */
 function applyCommand(lock: string): string {
   const { kind, namespace, name } = parseLockRef(lock);
-  const { group, version } = lockKindApiInfo[kind];
-  const manifest = {
-    apiVersion: group === '' ? version : `${group}/${version}`,
-    kind,
-    metadata: { namespace, name },
-  };
-  return `printf %s ${quoteForShell(JSON.stringify(manifest))} | kubectl apply --server-side --field-manager=first-apply -f -`;
+  const manifest = { apiVersion: apiVersionOf(kind), kind, metadata: { namespace, name } };
+  return `printf %s ${quoteForShell(JSON.stringify(manifest))} | ${shellStep`kubectl apply --server-side --field-manager=first-apply -f -`}`;
 }
 
-function holderSentences(explanation: LockExplanation): readonly string[] {
-  return explanation.exists ? [holderSentence(explanation)] : [];
-}
-
-function holderSentence({ lock, holder, pod, unreadable }: LockExplanation): string {
+function holderSentences({ lock, exists, holder, pod, unreadable }: LockExplanation): readonly string[] {
+  if (!exists) return [];
   if (unreadable !== null)
-    return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
-  if (holder === null) return 'Nobody holds it.';
-  if (pod?.state === 'runs' && isGuessedElsewhere(pod, parseLockRef(lock).namespace))
-    return `It is held by ${quoteUntrustedText(holder)}, perhaps in the pod ${pod.namespace}/${pod.name}: that is a guess from names.`;
-  const isNews =
-    pod?.state === 'runs' && (pod.namespace !== parseLockRef(lock).namespace || !holder.startsWith(pod.name));
-  return `It is held by ${quoteUntrustedText(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
+    return [`Its record cannot be read (${unreadable}), so nobody can tell who holds it.`];
+  if (holder === null) return ['Nobody holds it.'];
+  const held = `It is held by ${quoteUntrustedText(holder)}`;
+  if (pod?.state !== 'runs') return [`${held}.`];
+  const { namespace } = parseLockRef(lock);
+  if (isGuessedElsewhere(pod, namespace))
+    return [`${held}, perhaps in the pod ${pod.namespace}/${pod.name}: that is a guess from names.`];
+  const isPodObvious = pod.namespace === namespace && holder.startsWith(pod.name);
+  return [isPodObvious ? `${held}.` : `${held}, in the pod ${pod.namespace}/${pod.name}.`];
 }
 
 function failureSentences({ takeover }: LockExplanation): readonly string[] {
@@ -365,7 +354,9 @@ function takeoverSentence(
   const { holder, holderProcess, unreadable, releaseCommand } = explanation;
   const { outcome, messages, onlyIf } = takeover;
   const what = holder === null ? 'Acquiring it' : 'A takeover';
-  const reasons = messages.map((message) => `\n  ${message}`).join('');
+  // Of these messages, only the one about a name that is reserved for its last holder quotes a command, which needs the note.
+  const notes = takeover.reasons.includes('PrematureRecreation') ? quotedStepNote() : [];
+  const reasons = [...messages, ...notes].map((message) => `\n  ${message}`).join('');
   const hasEnded = holder !== null && holderProcess === 'ended';
   const isTimed = explanation.gaps[0]?.cause !== 'Untimed';
   const byHand = hasEnded && isTimed ? `\nIts holder’s process has ended, so free it: ${releaseCommand}` : '';
@@ -377,7 +368,7 @@ function takeoverSentence(
   if (explanation.lockoutAdvice !== undefined)
     return 'Only a candidate that breaks no rule could take it now.';
   const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
-  // The command knows only the lock's stamps.
+  // `explain` has not watched the lock, so it knows the last renewal only from the stamps in `managedFields`.
   const isInDoubt = takeover.reasons.includes('UncertainExpiry');
   const doubt = isInDoubt ? '\nA replica that has seen the last renewal may know better, and reject it.' : '';
   if (outcome === 'Warn')

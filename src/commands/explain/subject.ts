@@ -1,6 +1,5 @@
 /** Picks from a snapshot of the cluster what `lockwarden explain` needs about one lock. Pure. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { holderClockBehindMs } from '../../core/holder/clock.ts';
 import { remedyForReason } from '../../core/reasons.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { findBlockingFailure, describeFailure, worstFailureOf } from '../../webhook/replica/tasks.ts';
@@ -12,9 +11,10 @@ import {
 } from '../../features/protection/protection.ts';
 import type { Lockout } from '../../features/lockouts/lockout.ts';
 import { theftMethodsFor } from '../../features/protection/thefts.ts';
-import { assessCluster, worstGeneralProblem } from '../../inspect/cluster/assessment.ts';
-import { ignoredLabelsIn } from '../../inspect/cluster/ignored-labels.ts';
-import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
+import { assessCluster, worstGeneralProblem } from '../../inspect/cluster/checks/assessment.ts';
+import { holderClockOf, provenBehindMs } from '../../inspect/cluster/checks/holder-clock.ts';
+import { ignoredLabelsIn } from '../../inspect/cluster/checks/ignored-labels.ts';
+import type { LockWithHolderProcess } from '../../inspect/cluster/reading/one-lock.ts';
 import {
   currentLockoutsIn,
   isEnforcementKnown,
@@ -23,17 +23,16 @@ import {
   theftTargetIn,
 } from '../../inspect/cluster/rows/claims.ts';
 import { lockRowOf, shownFindingsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
 import { policyFaultsOf } from './cluster-faults.ts';
 import type { ExplanationInputs } from './explanation.ts';
 
-/** Collects from a snapshot of the cluster all that `explain` needs to know about one lock. */
 export function explanationInputsIn(
   snapshot: ClusterSnapshot,
   lock: LockRef,
   found: LockWithHolderProcess,
   readFaults: readonly string[],
-  clockBehindMs = holderClockBehindMs(found.state),
+  clock = found.state && holderClockOf(found.state, theftTargetIn(snapshot, lock).now.min),
 ): ExplanationInputs {
   const { context, own } = snapshot;
   const { store, errors } = context.policies;
@@ -52,8 +51,10 @@ export function explanationInputsIn(
   const { causes, lockedOut } = assessCluster(snapshot, row === null ? [] : [row]);
   const lockouts = lockedOut.filter((each) => each.lock === key);
   const lockoutAdvice = adviceFor(currentLockoutsIn(snapshot).find((each) => each.lock === key));
-  const holding = record?.holder == null ? null : { record, requester: account, clockBehindMs };
-  const isRegisteredKnown = own.obstacle === null || snapshot.objects.configuration.kind !== 'unread';
+  const holding =
+    record?.holder == null || clock === null
+      ? null
+      : { record, requester: account, clockBehindMs: provenBehindMs(clock) };
   return {
     ...found,
     ...whileDownIn(snapshot, lock, protection),
@@ -67,12 +68,9 @@ export function explanationInputsIn(
     effective,
     store,
     arePoliciesKnown: errors.length === 0 || store.excludesKind(lock),
-    isJudgeKnown: isEnforcementKnown(snapshot),
+    isEnforcementKnown: isEnforcementKnown(snapshot),
     installedAtMs: own.installation.installedAtMs,
-    isInstalled:
-      own.obstacle?.kind === 'NotInstalled' || own.obstacle?.kind === 'TurnedOff'
-        ? false
-        : isRegisteredKnown || null,
+    isInstalled: isInstalledIn(snapshot),
     ...(protection === null
       ? failure && { failure: `a replica ${describeFailure(failure)}` }
       : { protection }),
@@ -96,6 +94,13 @@ export function explanationInputsIn(
   };
 }
 
+/** Whether lockwarden is installed and turned on. Null if an unread webhook configuration leaves that open. */
+function isInstalledIn({ own: { obstacle }, objects }: ClusterSnapshot): boolean | null {
+  if (obstacle === null) return true;
+  if (obstacle.kind === 'NotInstalled' || obstacle.kind === 'TurnedOff') return false;
+  return objects.configuration.kind === 'unread' ? null : true;
+}
+
 /** Says what to correct to end a lockout. Null if there is none, or if it only takes a release. */
 function adviceFor(lockout: Lockout | undefined): string | null {
   if (lockout === undefined) return null;
@@ -103,6 +108,7 @@ function adviceFor(lockout: Lockout | undefined): string | null {
   return remedyForReason(lockout.reason) ?? (lockout.isReleasable === false ? general : null);
 }
 
+/** Works out what protects the lock while lockwarden is down. */
 function whileDownIn(
   snapshot: ClusterSnapshot,
   lock: LockRef,
@@ -122,12 +128,7 @@ function whileDownIn(
       gapWhileDown: { cause: 'Untimed', ways: theftMethodsFor(lock), subjects: [] },
     };
   const dependsOnStandIn = lock.kind === 'Lease' && gap?.cause === 'NoStandIn';
-  return dependsOnStandIn && own.standIn === 'Unknown'
-    ? { whileDown: 'Unknown' }
-    : {
-        whileDown: by,
-        gapWhileDown: gap,
-        checksReleases,
-        rejectsAtOnce: rejectsAtOnce(own.installation, target, settings),
-      };
+  if (dependsOnStandIn && own.standIn === 'Unknown') return { whileDown: 'Unknown' };
+  const atOnce = rejectsAtOnce(own.installation, target, settings);
+  return { whileDown: by, gapWhileDown: gap, checksReleases, rejectsAtOnce: atOnce };
 }

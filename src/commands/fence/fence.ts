@@ -1,6 +1,6 @@
 /**
- * `lockwarden fence`: turns LockFence manifests into ValidatingAdmissionPolicies. The anchor is a no-op admission policy that keeps API
- * servers watching Leases, and must never be deleted.
+ * `lockwarden fence`: turns LockFence manifests into ValidatingAdmissionPolicies, which reject the writes of a former leader. The output
+ * may include the anchor, a no-op admission policy that keeps API servers watching Leases, and must never be deleted.
  */
 import { fstatSync } from 'node:fs';
 import type { KubeClient } from '../../kube-client/client.ts';
@@ -9,27 +9,27 @@ import { anchorObjects, hasAnchor, fenceAnchorName } from '../../webhook/registr
 import { isValidName } from '../../policy/names.ts';
 import { fenceObjects } from '../../features/fences/objects.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
-import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { readAdmissionPolicies } from '../../inspect/cluster/fences.ts';
-import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { parseFlagChoice } from '../cli/choice.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
+import { readAdmissionPolicies } from '../../inspect/cluster/reading/fences.ts';
+import { findOwnNamespace } from '../../inspect/cluster/reading/own-namespace.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import { readFencesFromFiles } from './files.ts';
-import { processIo, type CommandIo } from '../cli/io.ts';
+import type { CommandIo } from '../cli/io.ts';
 import { manifestFormatters } from '../output/object-printers.ts';
 
 interface FenceOptions extends KubeconfigFlags {
   /** Files or folders; `-` is standard input. */
   readonly files: readonly string[];
-  readonly output: string;
+  readonly output: 'yaml' | 'json';
 }
 
 /** LIMIT: the wait for the cluster is short, because the command also works without one. */
 const timeoutMs = 3_000;
 
-const withoutClock =
-  'once its lock has expired, a fence that is applied by hand still rejects deletions, scaling, evictions and the removal of finalizers, until a pod takes the lock or you run `lockwarden release`. With components/fences, a replica ends that within 30 s';
+const aboutExpiredLock = (): string =>
+  `once its lock has expired, a fence that is applied by hand still rejects deletions, scaling, evictions and the removal of finalizers, until a pod takes the lock or you run ${inlineStep`lockwarden release`}. With components/fences, a replica ends that within 30 s`;
 const keepAnchor = `the output includes ${fenceAnchorName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
 
 /**
@@ -39,18 +39,18 @@ const keepAnchor = `the output includes ${fenceAnchorName}. Keep it when you del
  */
 export async function runFenceCommand(
   options: FenceOptions,
-  io: CommandIo = processIo(),
+  io: CommandIo,
   isPiped = isPipe(io.stdout),
 ): Promise<number> {
-  const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
+  const print = manifestFormatters[options.output];
   const named = namespaceInVariable(io);
   const fences = await readFencesFromFiles(options.files, io);
-  const { anchored, found } = await askCluster(options, isPiped);
-  const ownNamespace = named ?? found ?? defaultOwnNamespace;
-  const anchor = anchored === null ? anchorObjects('Validating', fenceAnchorName) : [];
+  const { anchorServer, installedIn } = await askCluster(options, isPiped);
+  const ownNamespace = named ?? installedIn ?? defaultOwnNamespace;
+  const anchor = anchorServer === null ? anchorObjects('Validating', fenceAnchorName) : [];
   const aboutAnchor =
-    anchored === null ? keepAnchor : `the anchor is left out, because ${printable(anchored)} has one`;
-  for (const note of [withoutClock, aboutAnchor, aboutSuspension(ownNamespace, found)])
+    anchorServer === null ? keepAnchor : `the anchor is left out, because ${printable(anchorServer)} has one`;
+  for (const note of [aboutExpiredLock(), aboutAnchor, aboutSuspension(ownNamespace, installedIn)])
     io.stderr.write(`lockwarden: ${note}\n`);
   const objects = fences.flatMap((fence) => fenceObjects(fence, ownNamespace));
   io.stdout.write(print([...anchor, ...objects]));
@@ -59,12 +59,13 @@ export async function runFenceCommand(
 
 function namespaceInVariable({ env }: CommandIo): string | null {
   const name = env['LOCKWARDEN_NAMESPACE'] ?? '';
-  if (name === '' || isValidName(name, 'namespace')) return name || null;
+  if (name === '') return null;
+  if (isValidName(name, 'namespace')) return name;
   throw usageError(`LOCKWARDEN_NAMESPACE does not take \`${printable(name)}\`: give the name of a namespace`);
 }
 
 function aboutSuspension(ownNamespace: string, found: string | null): string {
-  const stops = `\`lockwarden suspend\` stops the fence if lockwarden is installed in \`${printable(ownNamespace)}\``;
+  const stops = `${inlineStep`lockwarden suspend`} stops the fence if lockwarden is installed in \`${printable(ownNamespace)}\``;
   if (found === null) return `no installation was found. ${stops}`;
   return found === ownNamespace
     ? `${stops}, as in this cluster`
@@ -80,9 +81,9 @@ function isPipe(stream: object): boolean {
 /** What the cluster already has. Each field is null if it has none, or was not or cannot be asked. */
 interface ClusterFacts {
   /** The URL of the API server whose anchor makes another one needless. */
-  readonly anchored: string | null;
+  readonly anchorServer: string | null;
   /** lockwarden's namespace. */
-  readonly found: string | null;
+  readonly installedIn: string | null;
 }
 
 async function askCluster(flags: KubeconfigFlags, isPiped: boolean): Promise<ClusterFacts> {
@@ -100,8 +101,8 @@ async function askCluster(flags: KubeconfigFlags, isPiped: boolean): Promise<Clu
   };
   return {
     // A pipe may end in `kubectl delete`, so it gets no needless anchor. A file always gets one, because it may be applied to any cluster.
-    anchored: isPiped ? await ask(serverWithAnchor) : null,
-    found: await ask(findOwnNamespace),
+    anchorServer: isPiped ? await ask(serverWithAnchor) : null,
+    installedIn: await ask(findOwnNamespace),
   };
 }
 

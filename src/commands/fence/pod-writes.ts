@@ -5,11 +5,11 @@
 import { describeLock } from '../../core/lock.ts';
 import { containsPodName } from '../../core/holder/pod-names.ts';
 import { podNamePattern } from '../../features/fences/pods.ts';
-import type { CandidatePodWrite } from '../../features/fences/suggest.ts';
-import { mayBeLeaderWork } from '../../features/diagnosis/work/overlaps.ts';
-import type { PodRequest, PodTerm, PodElectionRole } from '../../features/diagnosis/work/role.ts';
-import type { PodBoundToToken } from '../../features/history/event.ts';
-import { leaseExpiryToleranceMs } from '../../features/history/term.ts';
+import type { CandidatePodWrite } from './suggested-resources.ts';
+import { mayBeLeaderWork } from '../../inspect/audit-logs/work/overlaps.ts';
+import type { PodRequest, PodTerm, PodElectionRole } from '../../inspect/audit-logs/work/role.ts';
+import type { PodBoundToToken } from '../../history/event.ts';
+import { leaseExpiryToleranceMs } from '../../history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 
 /** An election as its Lease and its pods show it now. Times are Unix milliseconds. */
@@ -127,12 +127,13 @@ export class PodWriteCollector {
     return containsPodName(target.name, pod.name) ? 'standby' : 'former holder';
   }
 
-  /** The role before the audit log's first write to the lock. Null if that cannot be told. */
+  /** The role of a pod that wrote before the audit log's first write to the lock. Null if that cannot be told. */
   #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): CandidatePodWrite['role'] | null {
     const { pod: holder, sinceMs } = this.#election;
     const first = this.#firstLockWrite;
     if (first !== null) {
-      if (first.term.writer.name !== pod || first.term.fromMs !== -Infinity) return 'standby';
+      const mayHaveLedBeforeLog = first.term.writer.name === pod && first.term.fromMs === -Infinity;
+      if (!mayHaveLedBeforeLog) return 'standby';
       // The Lease shows only when its present holder acquired it, so nothing is known about who led before that.
       if (pod !== holder || first.atMs < sinceMs - leaseExpiryToleranceMs) return null;
     }

@@ -29,9 +29,10 @@ import {
   readAdmissionPolicies,
   readFenceLeases,
   findMissingNamespaces,
-} from '../../inspect/cluster/fences.ts';
-import { impersonationUnknownMessage, canImpersonate } from '../../inspect/cluster/impersonation.ts';
-import { fetchLock } from '../../inspect/cluster/one-lock.ts';
+} from '../../inspect/cluster/reading/fences.ts';
+import { impersonationUnknownMessage, canImpersonate } from '../../inspect/cluster/reading/impersonation.ts';
+import { fetchLock } from '../../inspect/cluster/reading/one-lock.ts';
+import { shellStep } from '../../text/print/advice.ts';
 import { trialTargetsOf, type TrialTarget } from './protected-object.ts';
 import {
   coversFence,
@@ -61,12 +62,9 @@ export interface ProofOptions {
 }
 
 /** What is known about a fence before any dry run. */
-interface Survey {
-  readonly gaps: readonly FenceGap[];
-  readonly notes: readonly string[];
+interface Survey extends Pick<FenceProof, 'gaps' | 'notes' | 'mayImpersonate'> {
   /** Whether the fence is installed as given, so that every API server must reject or warn about the writes of non-holders. */
   readonly mustAnswer: boolean;
-  readonly mayImpersonate: boolean | null;
 }
 
 interface Plan extends Survey {
@@ -95,7 +93,7 @@ export async function proveFence(fence: LockFence, scope: ProofOptions): Promise
     all.push(...trials);
     if (isStale) staleServers.push(server);
   }
-  if (all.length === 0) throw usageError(unproven(fence, 'there is no object yet that it protects', plan));
+  if (all.length === 0) throw usageError(whyUnproven(fence, 'there is no object yet that it protects', plan));
   return proofOf(fence, plan, all, { servers: scope.servers, staleServers });
 }
 
@@ -107,7 +105,7 @@ async function tryServer(
   server: string,
 ): Promise<{ readonly trials: readonly FenceTrial[]; readonly isStale: boolean }> {
   const { lease, mustAnswer, gaps } = plan;
-  const rejectsSome = gaps.every(({ kind }) => !openingGaps.includes(kind));
+  const rejectsSome = gaps.every(({ kind }) => !gapsThatAllowAll.includes(kind));
   const seemsStale = (trials: readonly FenceTrial[], { isLive }: FencedLease): boolean =>
     mustAnswer && (sawStaleLease(trials, lease) || (rejectsSome && isLive && allowedAllOthers(trials)));
   const first = await tryAll(fence, plan, configFor(server), server);
@@ -120,7 +118,7 @@ async function tryServer(
 }
 
 /** The gaps that make a fence allow every write, so that passing dry runs are no sign of an outdated API server. */
-const openingGaps: readonly FenceGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
+const gapsThatAllowAll: readonly FenceGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
 
 async function tryAll(
   fence: LockFence,
@@ -236,11 +234,11 @@ async function prepare(fence: LockFence, scope: ProofOptions): Promise<Plan> {
   const known = await survey(fence, served, scope);
   if (lease === null) {
     const why = `lease/${lock} does not exist in \`${namespace}\`. Check \`lock\`, or start the workload`;
-    throw new KubeError('not-found', unproven(fence, why, known));
+    throw new KubeError('not-found', whyUnproven(fence, why, known));
   }
   const pods = await podsOf(fence, admin);
   const holderPod = pods.find((pod) => startsWithPodName(pod, lease.holder));
-  if (holderPod === undefined) throw usageError(unproven(fence, whyNoHolder(fence, lease, known), known));
+  if (holderPod === undefined) throw usageError(whyUnproven(fence, whyNoHolder(fence, lease, known), known));
   const targets = trialTargetsOf(admin, fence, served);
   if (pods.length > 1) return { ...known, lease, pods, targets };
   // Make up a second pod to test with. Impersonation needs only a name, and the next rollout will have a second pod too.
@@ -257,7 +255,7 @@ function whyNoHolder(fence: LockFence, { holder, isLive }: FencedLease, { gaps }
   if (holder === '') return `${held} nobody, so it rejects nobody`;
   const wasCandidate =
     new RegExp(holderIdentityPattern(fenceWorkloadOf(fence))).test(holder) &&
-    gaps.every(({ kind }) => !openingGaps.includes(kind));
+    gaps.every(({ kind }) => !gapsThatAllowAll.includes(kind));
   if (!wasCandidate) return `${held} ${quoteUntrustedText(holder)}, which is not one of its pods`;
   const effect = isLive ? '\n  until that lease expires, the fence applies to the other pods' : '';
   return `${held} ${quoteUntrustedText(holder)}, whose pod is gone. Prove it again once a new pod leads${effect}`;
@@ -298,7 +296,11 @@ async function survey(
     ...namespaces.unread,
     ...(mayImpersonate === null ? [impersonationUnknownMessage] : []),
     ...(admission === null ? [unreadPolicies] : []),
-    ...(installed === undefined || hasAnchor(policies, bindings) ? [] : [missingAnchor]),
+    ...(installed === undefined || hasAnchor(policies, bindings)
+      ? []
+      : [
+          `the cluster has no anchor, so deleting this fence can freeze the API servers’ view of Leases (\`${shellStep`lockwarden fence FILE`} | ${shellStep`kubectl apply -f -`}\` adds one)`,
+        ]),
   ];
   const gaps = findFenceGaps(enforced, {
     ...leases,
@@ -312,10 +314,8 @@ async function survey(
 
 const unreadPolicies =
   'whether API servers see the present Lease is not known, because you may not list ValidatingAdmissionPolicies';
-const missingAnchor =
-  'the cluster has no anchor, so deleting this fence can freeze the API servers’ view of Leases (`lockwarden fence FILE | kubectl apply -f -` adds one)';
 
-function unproven(fence: LockFence, why: string, { gaps }: Survey): string {
+function whyUnproven(fence: LockFence, why: string, { gaps }: Survey): string {
   return [`${describeFence(fence)} cannot be proven: ${why}`, ...gaps.map(describeFenceGap)].join('\n  ');
 }
 
@@ -343,11 +343,11 @@ async function tryWrite(
   };
   try {
     const { warnings } = await withImpersonation(config, candidate, (client) => client.request(write));
-    const warning = warnings.find((each) => isSaidBy(fence, each));
+    const warning = warnings.find((each) => isMessageOf(fence, each));
     return warning === undefined ? { result: 'passes', why: '' } : { result: 'warned', why: warning };
   } catch (error) {
     if (!(error instanceof KubeError)) throw error;
-    if (isSaidBy(fence, error.message)) return { result: 'refused', why: error.message };
+    if (isMessageOf(fence, error.message)) return { result: 'refused', why: error.message };
     if (error.missing?.verb === 'patch') return { result: 'forbidden', why: error.message };
     const isGone = error.kind === 'not-found';
     const cannotCreate =
@@ -357,7 +357,7 @@ async function tryWrite(
 }
 
 /** Whether the message comes from this fence. One from another fence proves nothing about it. */
-function isSaidBy(fence: LockFence, message: string): boolean {
+function isMessageOf(fence: LockFence, message: string): boolean {
   const [, policy = fencePolicyName(fence)] = /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];
   return message.includes(fenceRejectionSuffix) && policy === fencePolicyName(fence);
 }

@@ -1,4 +1,4 @@
-/** Builds dry runs of writes that a fence covers. */
+/** Builds the dry runs with which `lockwarden fence prove` tests a fence: one write for each resource that the fence covers. */
 import { collectionPath, objectPath, type ResourceCollection } from '../../kube-client/paths.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
@@ -43,11 +43,11 @@ async function findWrite(
   client: KubeClient,
   resource: ProtectedResource,
   entry: FenceEntry,
-  own: string,
+  fenceNamespace: string,
 ): Promise<KubeRequest | null> {
-  const path = isPatchable(resource) ? await findObject(client, resource, entry, own) : null;
+  const path = isPatchable(resource) ? await findObject(client, resource, entry, fenceNamespace) : null;
   const query = { dryRun: 'All' };
-  // The current time, because fences always allow a write that changes nothing.
+  // The patch sets an annotation to the current time, because fences always allow a write that changes nothing.
   const annotations = { 'lockwarden.dev/proof': new Date().toISOString() };
   const contentType = 'application/merge-patch+json';
   if (path !== null)
@@ -59,7 +59,9 @@ async function findWrite(
   const body = { apiVersion, kind, metadata };
   return {
     method: 'POST',
-    path: collectionPath(collectionOf(resource, isNamespaced ? (entry.namespaces?.[0] ?? own) : '')),
+    path: collectionPath(
+      collectionOf(resource, isNamespaced ? (entry.namespaces?.[0] ?? fenceNamespace) : ''),
+    ),
     query,
     body,
   };
@@ -69,7 +71,7 @@ async function findObject(
   client: KubeClient,
   resource: ProtectedResource,
   { namespaces, objects = {} }: FenceEntry,
-  own: string,
+  fenceNamespace: string,
 ): Promise<string | null> {
   const isNamespace = resource.apiGroup === '' && resource.name === 'namespaces';
   const labels = Object.entries(objects).map(([key, value]) => `${key}=${value}`);
@@ -78,7 +80,7 @@ async function findObject(
     labels.push(`kubernetes.io/metadata.name in (${namespaces.join()})`);
   const query = { limit: '1', labelSelector: labels.join(',') };
   // The candidates' own namespace comes first, because they most likely may write there.
-  for (const namespace of resource.isNamespaced ? (namespaces ?? [own, '']) : ['']) {
+  for (const namespace of resource.isNamespaced ? (namespaces ?? [fenceNamespace, '']) : ['']) {
     const found = await listWithoutPaging(client, collectionOf(resource, namespace), { query }).catch(
       nullOnErrorKind('forbidden'),
     );

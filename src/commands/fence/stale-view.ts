@@ -1,5 +1,5 @@
 /**
- * Tells from dry runs whether an API server evaluates a fence against an outdated copy of the Lease (docs/troubleshooting.md#a-frozen-view). Pure.
+ * Tells from dry runs whether an API server evaluates a fence against an outdated copy of the Lease (docs/reference/status.md#a-frozen-view). Pure.
  */
 import type { Lease } from '../../kube-client/objects.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';

@@ -2,12 +2,12 @@
 import { auditFilterForUser } from '../../inspect/audit-logs/audit-filters.ts';
 import { readAuditLogs, unusableLogError } from '../../inspect/audit-logs/audit-log.ts';
 import { describeDamagedEvents } from '../../inspect/past-writes/caveats.ts';
-import { withKubeClient } from '../../inspect/cluster/connect.ts';
+import { withKubeClient } from '../../inspect/cluster/reading/connect.ts';
 import { suggestFence, type AuditEventReader } from './suggestion.ts';
 import { formatData } from '../../text/print/data.ts';
 import { printable } from '../../text/print/text.ts';
 import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
-import { processIo, type CommandIo } from '../cli/io.ts';
+import type { CommandIo } from '../cli/io.ts';
 import { auditSourceOf } from '../output/audit-logs.ts';
 
 interface FenceSuggestOptions extends LockArgumentOptions {
@@ -20,10 +20,7 @@ interface FenceSuggestOptions extends LockArgumentOptions {
  *
  * @throws LockwardenError if no fence is possible for the lock
  */
-export async function runFenceSuggestCommand(
-  options: FenceSuggestOptions,
-  io: CommandIo = processIo(),
-): Promise<number> {
+export async function runFenceSuggestCommand(options: FenceSuggestOptions, io: CommandIo): Promise<number> {
   const { lock, config } = locateLock(options, 'lease/NAME, because only Leases can be fenced');
   const readEvents = options.auditLog === undefined ? null : readerOf(options.auditLog, io);
   return withKubeClient(config, async (client) => {

@@ -25,12 +25,12 @@ import {
   workloadNameLengthMax,
   possibleWorkloadsOf,
 } from '../../features/fences/pods.ts';
-import { fenceForWrites } from '../../features/fences/suggest.ts';
-import type { FenceProposal } from '../../features/fences/suggested-entries.ts';
+import { fenceForWrites } from './suggested-resources.ts';
+import type { FenceProposal } from './suggested-entries.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { printable } from '../../text/print/text.ts';
 import { PodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
-import { impersonationUnknownMessage, canImpersonate } from '../../inspect/cluster/impersonation.ts';
+import { impersonationUnknownMessage, canImpersonate } from '../../inspect/cluster/reading/impersonation.ts';
 import { PodWriteCollector, type CurrentElectionState } from './pod-writes.ts';
 import { proposeFromRbac } from './writable.ts';
 import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
@@ -113,7 +113,7 @@ async function proposalFromLog(
   election: CurrentElectionState,
 ): Promise<FenceProposal> {
   const log = new PodWriteCollector(election);
-  const audit = new PodRequestReader((request, standing) => log.add(request, standing));
+  const audit = new PodRequestReader((request, role) => log.add(request, role));
   await readEvents(user, (event) => audit.read(event));
   audit.end();
   if (log.eventsOfPods === 0) {

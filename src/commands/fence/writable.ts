@@ -6,12 +6,8 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { isKubeError } from '../../kube-client/errors.ts';
 import { withImpersonation } from '../../kube-client/impersonation.ts';
 import { readServedResources, type ServedResource } from '../../features/fences/served.ts';
-import { certificateWritesCaveat } from '../../features/fences/suggest.ts';
-import {
-  fenceForResources,
-  isBuiltInApiGroup,
-  type FenceProposal,
-} from '../../features/fences/suggested-entries.ts';
+import { certificateWritesCaveat } from './suggested-resources.ts';
+import { fenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { joinWords } from '../../text/print/words.ts';
 import { isWriteVerb } from '../../inspect/audit-logs/audit-event.ts';

@@ -9,6 +9,7 @@ import { isInFinalPhase } from '../../kube-client/pod-reports.ts';
 import { get } from '../../kube-client/requests.ts';
 import { pods, serviceAccounts } from '../../kube-client/resources.ts';
 import { replicaSelector as labelSelector } from '../../webhook/replica/names.ts';
+import { withAnnotations } from '../../kube-client/annotations.ts';
 
 /**
  * The annotation on the pods with the UID of the account for which they were restarted. Unlike a time, it makes a repeated run restart
@@ -34,8 +35,6 @@ export async function readNewAccount(client: KubeClient, namespace: string): Pro
 
 /** Changes the pods' template, so that Kubernetes rolls out new pods. Later runs keep the annotation, like any that was added. */
 export function restartedFor(account: string, deployment: Deployment): Deployment {
-  const { template } = deployment.spec ?? {};
-  const annotations = { ...template?.metadata?.annotations, [accountKey]: account };
-  const metadata = { ...template?.metadata, annotations };
-  return { ...deployment, spec: { ...deployment.spec, template: { ...template, metadata } } };
+  const template = withAnnotations(deployment.spec?.template ?? {}, { [accountKey]: account });
+  return { ...deployment, spec: { ...deployment.spec, template } };
 }

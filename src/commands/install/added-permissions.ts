@@ -5,7 +5,6 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { Role, RoleBinding } from '../../kube-client/objects.ts';
 import { get } from '../../kube-client/requests.ts';
-import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 import { joinWords } from '../../text/print/words.ts';
 import type { Installed } from './installed.ts';
 import type { Placed } from './places.ts';
@@ -23,12 +22,6 @@ interface Permission {
   readonly namespace: string | null;
 }
 
-/** The components that narrow the account, each with a test for a permission that it takes away. */
-const narrowing: Readonly<Record<string, (permission: Permission) => boolean>> = {
-  'cert-manager': ({ verb, resource }) => verb === 'create' && resource === 'secrets',
-  [leasesOnlyComponent]: ({ resource, namespace }) => resource === 'configmaps' && namespace === null,
-};
-
 /**
  * Lists the permissions that `applied` would add. A missing role counts only if the components are lost: otherwise it comes back as it
  * was, or the user has asked for it.
@@ -38,7 +31,7 @@ const narrowing: Readonly<Record<string, (permission: Permission) => boolean>> =
 export async function describeAddedPermissions(
   client: KubeClient,
   applied: readonly Placed[],
-  { lost, record, deployment, shown = [] }: Installed,
+  { lost }: Installed,
 ): Promise<readonly string[]> {
   const added: Permission[] = [];
   for (const { object, place } of rolesOfAccount(applied)) {
@@ -46,11 +39,9 @@ export async function describeAddedPermissions(
     if (stored !== null || lost.components) added.push(...addedTo(stored, object));
   }
   if (added.length === 0) return [];
-  const areComponentsKnown = record !== null || deployment !== null;
   return [
     'Warning: this run is about to add these permissions to lockwarden’s account:',
     ...describePermissions(added).map((line) => `  ${line}`),
-    ...(areComponentsKnown ? [] : waysBack(added, shown)),
   ];
 }
 
@@ -97,14 +88,4 @@ function describeTarget({ group, resource, name, namespace }: Permission): strin
   const kind = group === '' ? resource : `${resource}.${group}`;
   const objects = name === null ? kind : `${kind} named ${name}`;
   return `${objects} in ${namespace === null ? 'the whole cluster' : `the namespace ${namespace}`}`;
-}
-
-/** Leaves out the components that the remaining objects show, because one earlier line names all of those. */
-function waysBack(added: readonly Permission[], shown: readonly string[]): readonly string[] {
-  return Object.entries(narrowing)
-    .filter(([name, isTakenAway]) => !shown.includes(name) && added.some(isTakenAway))
-    .map(
-      ([name]) =>
-        `If you had the component ${name}, which narrows the account, run this command again with --component ${name}`,
-    );
 }

@@ -1,7 +1,7 @@
 /** `lockwarden install`: turns its flags into a request to the installer. */
 import { usageError } from '../../runtime/errors.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
-import { processIo, type CommandIo } from '../cli/io.ts';
+import type { CommandIo } from '../cli/io.ts';
 import type { OwnNamespaceFlags } from '../cli/own-namespace.ts';
 import { foldersOf, nameOfComponent } from './components.ts';
 import { install, printManifests } from './install.ts';
@@ -22,7 +22,7 @@ interface InstallOptions extends SharedFlags, OwnNamespaceFlags {
   readonly print?: boolean;
 }
 
-export function runInstallCommand(options: InstallOptions, io: CommandIo = processIo()): Promise<number> {
+export function runInstallCommand(options: InstallOptions, io: CommandIo): Promise<number> {
   return (options.print === true ? printManifests : install)(installRequestOf(options), io);
 }
 
@@ -37,9 +37,9 @@ export function installRequestOf(options: InstallOptions): InstallRequest {
   return {
     cluster: options,
     namespace: options.findsOwnNamespace === true ? null : parseNamespace(options.namespace),
-    components: { added, removed, areKept: true },
+    components: { added, removed, keepsInstalled: true },
     pullSecret: options.pullSecret ?? null,
-    shipImage: image === undefined ? null : () => Promise.resolve(image),
+    resolveImage: image === undefined ? null : () => Promise.resolve(image),
     nodeImage: options.nodeImage ?? null,
   };
 }

@@ -5,10 +5,10 @@ import type { KubeObject } from '../../kube-client/objects.ts';
 import { lastAppliedKey } from '../../core/last-applied.ts';
 import { get, sendObjectRequest } from '../../kube-client/requests.ts';
 import { describeEdit, mergeEdits, type Edit } from './edits.ts';
-import { injectionNotes } from './injection.ts';
 import type { Placed } from './places.ts';
 import { annotated, parsedAnnotationOf } from './record.ts';
 import type { Run } from './waits.ts';
+import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
 
 /** The kinds that administrators may edit, in the order of writing: new pods may need a new port. */
 export const editableKinds = ['NetworkPolicy', 'Deployment'];
@@ -42,23 +42,18 @@ export function withDefaults(object: KubeObject): KubeObject {
  * @throws KubeError
  */
 export async function writeEditable(run: Run, placed: Placed, former: Former, finish: Finish): Promise<void> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      for (const line of await write(run, placed, former, finish)) run.say(line);
-      return;
-    } catch (error) {
-      if (!(error instanceof KubeError) || error.status !== 409 || attempt === attemptsMax) throw error;
-    }
-  }
+  const isConflict = (error: unknown): boolean => error instanceof KubeError && error.status === 409;
+  const lines = await retryOnConflict(() => write(run, placed, former, finish), isConflict, attemptsMax - 1);
+  for (const line of lines) run.say(line);
 }
 
-/** The object as it would be written now. @throws KubeError */
+/** Merges the administrator's edits of the live object into the new manifest, and writes nothing. @throws KubeError */
 export async function withEdits(
   { client }: Run,
   { object, place }: Placed,
   former: Former,
 ): Promise<{ readonly body: KubeObject; readonly edits: readonly Edit[]; readonly live: KubeObject | null }> {
-  // With kubectl's annotation, a later `kubectl apply` removes what it no longer names, also the defaults.
+  // Set kubectl's last-applied annotation too, so that a later `kubectl apply` removes what it no longer names, including the defaults.
   const applied = withDefaults(object);
   const wanted = annotated(applied, lastAppliedKey, applied);
   const live = await get(client, place);
@@ -76,7 +71,6 @@ async function write(run: Run, placed: Placed, former: Former, finish: Finish): 
     body: finish(body),
   });
   return [
-    ...injectionNotes(live, body),
     ...edits.map((edit) => `Keeping your edit of the ${body.kind ?? ''}: ${describeEdit(edit)}`),
     ...warnings.map((each) => `Warning: ${each}`),
   ];

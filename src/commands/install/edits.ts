@@ -49,8 +49,8 @@ export function mergeEdits(object: Versions): { readonly merged: unknown; readon
   const merge = (versions: Versions, path: string): unknown => {
     const { former, live, wanted } = versions;
     if (isRepaired(versions, path)) return wanted;
-    const tag = path.replace(/^spec\.template\.metadata\.\w+\./, '');
-    if (editable.some((each) => each.test(path)) || optOuts.includes(tag)) {
+    const labelOrAnnotation = path.replace(/^spec\.template\.metadata\.\w+\./, '');
+    if (editable.some((each) => each.test(path)) || optOuts.includes(labelOrAnnotation)) {
       const value = path.endsWith('.args') ? withAddedFlags(versions) : keepEdit(versions);
       if (!isEqual(value, wanted)) edits.push({ path, value, wanted });
       return value;
@@ -72,7 +72,7 @@ export function describeEdit({ path, value, wanted }: Edit): string {
 }
 
 function isRepaired({ live, wanted }: Versions, path: string): boolean {
-  // Whoever installs wants lockwarden to run.
+  // An edit to zero replicas is undone, because whoever installs wants lockwarden to run.
   if (path === 'spec.replicas') return live === 0;
   if (path === 'pod.initContainers[unpack]') return wanted === undefined;
   return repaired.some((each) => each.test(path));
@@ -120,6 +120,7 @@ function isSameItem(one: unknown, other: unknown): boolean {
   return isEqual(one, other) || listAt(one, 'ports').some(isShared);
 }
 
+/** The new arguments, plus the flags that the administrator has added. If the command was changed from `serve`, no edit is kept. */
 function withAddedFlags({ former, live, wanted }: Versions): unknown {
   const known = [...asList(former), ...asList(wanted)];
   const [command, ...flags] = asList(live);

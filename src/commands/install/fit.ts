@@ -1,19 +1,17 @@
 /** Fits the components, the NetworkPolicy and the disruption budget to the cluster, and says what it chooses. */
-import { allReplicas, closedPorts, findBlockedDrain } from '../../inspect/cluster/fit.ts';
+import { allReplicas, closedPorts, findBlockedDrain } from '../../inspect/cluster/checks/fit.ts';
 import {
   flowControlApi,
   readApiServerPorts,
   readNodeCount,
   readServedApis,
-} from '../../inspect/cluster/read-fit.ts';
-import { nullOnKubeError } from '../../inspect/cluster/read.ts';
-import { KubeError } from '../../kube-client/errors.ts';
+} from '../../inspect/cluster/reading/read-fit.ts';
+import { KubeError, nullOnKubeError, resultOrKubeError } from '../../kube-client/errors.ts';
 import type { Deployment, DisruptionBudget, NetworkPolicy } from '../../kube-client/objects.ts';
 import { get } from '../../kube-client/requests.ts';
 import { disruptionBudgets } from '../../kube-client/resources.ts';
 import { ordered } from './components.ts';
 import type { Installed } from './installed.ts';
-import type { InstallRecord } from './record.ts';
 import type { Run } from './waits.ts';
 
 type Target = Pick<Run, 'client' | 'namespace' | 'say'>;
@@ -29,7 +27,7 @@ export async function fitComponents(
   wanted: readonly string[],
   removed: readonly string[],
   { record, deployment }: Installed,
-): Promise<Pick<InstallRecord, 'components' | 'declined'>> {
+): Promise<{ readonly components: readonly string[]; readonly declined: readonly string[] }> {
   const apis = await readServedApis(client);
   // If pods already run with a fixed user ID, OpenShift has made an exception for them, or the cluster only has its CRDs. The component
   // `openshift` removes that ID, and without it they might not start.
@@ -43,7 +41,8 @@ export async function fitComponents(
   const components = [...wanted];
   const declined: string[] = [];
   for (const [name, reason] of Object.entries(reasons)) {
-    if (ordered([...wanted, name]).length === wanted.length) continue;
+    const isIncludedAlready = ordered([...wanted, name]).length === wanted.length;
+    if (isIncludedAlready) continue;
     if ([...removed, ...(record?.declined ?? [])].includes(name)) declined.push(name);
     else if (reason !== false) {
       say(
@@ -91,7 +90,7 @@ export async function fitBudget(
     target.say(
       `Disruption budget: maxUnavailable is ${blocked.maxUnavailable} to allow a drain, because ${blocked.why}`,
     );
-  // The two exclude each other. Without a null, `kubectl apply` leaves the one that somebody else has set.
+  // `minAvailable` and `maxUnavailable` exclude each other. Without a null, `kubectl apply` leaves the one that somebody else has set.
   const spec = { minAvailable: null, maxUnavailable: null, ...budget.spec };
   const relaxed = blocked && { minAvailable: null, maxUnavailable: blocked.maxUnavailable };
   return { ...budget, spec: { ...spec, ...relaxed } };
@@ -101,13 +100,10 @@ async function chooseNodeCount(
   { client, namespace, say }: Target,
   deployment: Deployment,
 ): Promise<number | null> {
-  try {
-    return await readNodeCount(client, deployment);
-  } catch (error) {
-    if (!(error instanceof KubeError)) throw error;
-    const live = await nullOnKubeError(get(client, { ...disruptionBudgets, namespace, name: 'lockwarden' }));
-    const wasSingle = live?.spec?.maxUnavailable === allReplicas;
-    say(`Assuming ${wasSingle ? 'one node, as before' : 'several nodes'}: ${error.message}`);
-    return wasSingle ? 1 : null;
-  }
+  const count = await resultOrKubeError(readNodeCount(client, deployment));
+  if (!(count instanceof KubeError)) return count;
+  const live = await nullOnKubeError(get(client, { ...disruptionBudgets, namespace, name: 'lockwarden' }));
+  const wasSingle = live?.spec?.maxUnavailable === allReplicas;
+  say(`Assuming ${wasSingle ? 'one node, as before' : 'several nodes'}: ${count.message}`);
+  return wasSingle ? 1 : null;
 }

@@ -25,7 +25,7 @@ With --print, it keeps nothing. Name your components and your image each time, a
 Exit codes:
   0  an API server calls lockwarden
   1  no API server calls it, or another tool manages the installation
-  2  wrong usage, or it cannot know whether the cluster enforced`;
+  2  wrong usage, or it cannot know the components, or whether the cluster enforced`;
 
 /** The flags that `npm run deploy` has too. */
 export function withSharedFlags<T extends Command>(command: T): T {
@@ -55,7 +55,7 @@ export function addInstallCommand(program: CliCommand): void {
     .addOption(
       new Option(
         '--node-image [image]',
-        'run this command’s program on an image of Node 24 or later; by default the official one',
+        'run this command’s program on an image of Node 26 or later; by default the official one',
       )
         .argParser(imageOf)
         .conflicts('image'),

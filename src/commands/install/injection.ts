@@ -1,15 +1,18 @@
-/** The labels and annotations with which the pods decline meshes and agents. manifests/base/deployment.yaml has them. Pure. */
+/**
+ * Finds the opt-outs: the labels and annotations in manifests/base/deployment.yaml that keep service meshes and monitoring agents from
+ * injecting themselves into lockwarden's pods. Pure.
+ */
 import { objectAt } from '../../core/locks/json.ts';
 
 const optOutKey = /inject|dataplane-mode|datadoghq|autotrace/;
 
-function tagsOf(deployment: unknown): Readonly<Record<string, unknown>> {
+function podMetadataOf(deployment: unknown): Readonly<Record<string, unknown>> {
   const metadata = objectAt(deployment, 'spec', 'template', 'metadata');
   return { ...objectAt(metadata, 'labels'), ...objectAt(metadata, 'annotations') };
 }
 
 function optOutsOf(deployment: unknown): readonly string[] {
-  return Object.keys(tagsOf(deployment)).filter((key) => optOutKey.test(key));
+  return Object.keys(podMetadataOf(deployment)).filter((key) => optOutKey.test(key));
 }
 
 /**
@@ -19,19 +22,7 @@ function optOutsOf(deployment: unknown): readonly string[] {
  */
 export function editableOptOuts(former: unknown, live: unknown, wanted: unknown): readonly string[] {
   const isByAddOn = (key: string): boolean =>
-    !(key in tagsOf(former)) &&
-    `cloudwatch.aws.amazon.com/auto-annotate-${key.split('/inject-')[1] ?? ''}` in tagsOf(live);
+    !(key in podMetadataOf(former)) &&
+    `cloudwatch.aws.amazon.com/auto-annotate-${key.split('/inject-')[1] ?? ''}` in podMetadataOf(live);
   return optOutsOf(wanted).filter((key) => !isByAddOn(key));
-}
-
-/**
- * The note for an upgrade that makes the pods decline meshes and agents. An injector that was turned on for the namespace or the cluster
- * leaves no trace in the Deployment, so every such upgrade gets the note.
- */
-export function injectionNotes(live: unknown, written: unknown): readonly string[] {
-  return live !== null && optOutsOf(written).some((key) => !(key in tagsOf(live)))
-    ? [
-        'From now on, the pods decline meshes and agents. To keep one, see docs/operations.md#meshes-and-agents',
-      ]
-    : [];
 }

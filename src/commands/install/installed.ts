@@ -1,25 +1,25 @@
 /** Reads the installation that a cluster already has, and checks that the cluster can take the new one. */
 import { lockFenceResource } from '../../features/fences/api.ts';
-import { ownBindingLocation, serviceNamespaceOf } from '../../inspect/cluster/own-namespace.ts';
-import { flowControlApi } from '../../inspect/cluster/read-fit.ts';
-import { readRemainingComponents } from '../../inspect/cluster/remaining-components.ts';
+import { declaredComponentsIn, isBindingOf } from '../../inspect/cluster/snapshot/declared-components.ts';
+import { ownBindingLocation } from '../../inspect/cluster/reading/own-namespace.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { Deployment, Namespace } from '../../kube-client/objects.ts';
-import { lastAppliedKey } from '../../core/last-applied.ts';
 import { installerOf } from '../../kube-client/owner.ts';
 import { get } from '../../kube-client/requests.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
-import { clusterRoles, namespaces } from '../../kube-client/resources.ts';
+import { namespaces } from '../../kube-client/resources.ts';
 import { policyResources } from '../../policy/api.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
-import { deploymentPlace } from '../../inspect/cluster/deployment-place.ts';
 import { crdPlace, policyKinds } from '../cli/crds.ts';
-import { componentsIn, ordered, policyComponents } from './components.ts';
-import { parsedAnnotationOf, recordIn, type InstallRecord } from './record.ts';
+import { inlineStep } from '../../text/print/advice.ts';
+import { componentNames, folderOfComponent, ordered, policyComponents } from './components.ts';
+import { recordIn, type InstallRecord } from './record.ts';
+import { deploymentPlace } from '../../inspect/cluster/reading/installation.ts';
+import { serviceNamespaceOf } from '../../inspect/cluster/snapshot/own-objects.ts';
 
 /** What a cluster has of an earlier installation. */
 export interface Installed {
@@ -27,10 +27,11 @@ export interface Installed {
   readonly enforcement: string | null;
   readonly deployment: Deployment | null;
   readonly record: InstallRecord | null;
+  /** The components that its ClusterRoleBinding lists. */
+  readonly declared: readonly string[];
+  /** The components that it really has: without those whose policy was deleted, and with audit-only if the label is set. */
   readonly components: readonly string[];
   readonly lost: Lost;
-  /** If the components are lost, the names of those that the remaining objects show. */
-  readonly shown?: readonly string[];
 }
 
 /** What was deleted from an installation of which other objects are left. */
@@ -39,8 +40,10 @@ interface Lost {
   readonly namespace: boolean;
   /** Whether nothing tells any more if it was audit-only. */
   readonly mode: boolean;
-  /** Whether the record and the Deployment are both gone, so that nothing tells the components and the image. */
+  /** Whether it declares no components. Those that the user names then count as installed. */
   readonly components: boolean;
+  /** Whether the record and the Deployment are both gone, so that nothing tells the image. */
+  readonly image: boolean;
   /** The kinds whose CRD is missing. */
   readonly kinds: readonly string[];
 }
@@ -49,19 +52,22 @@ export const nothingInstalled: Installed = {
   enforcement: null,
   deployment: null,
   record: null,
+  declared: [],
   components: [],
-  lost: { namespace: false, mode: false, components: false, kinds: [] },
+  lost: { namespace: false, mode: false, components: false, image: false, kinds: [] },
 };
 
 /**
  * Reads the installation in a namespace: its mode, its components, and what it has lost.
  * @param deleted the namespace as it was, if this run has waited for its deletion
+ * @param named the components that the user names
  * @throws LockwardenError `AlreadyGuarded` if another tool manages it; KubeError
  */
 export async function readInstalled(
   client: KubeClient,
   namespace: string,
   deleted: Namespace | null,
+  named: readonly string[] = [],
 ): Promise<Installed> {
   const deployment = await get(client, deploymentPlace(namespace));
   const binding = await get(client, ownBindingLocation);
@@ -72,17 +78,19 @@ export async function readInstalled(
       `${owner.name} manages lockwarden in \`${namespace}\`, so nothing was changed; upgrade or repair it with that tool, and change its settings in ${owner.place}`,
     );
   const record = recordIn(binding, namespace);
-  const isLeft =
-    binding?.subjects?.some((each) => each.namespace === namespace) === true ||
+  const hasClusterObjects =
+    isBindingOf(binding, namespace) ||
     serviceNamespaceOf(await get(client, webhookConfigurationPlace)) === namespace;
   const live = await get(client, { ...namespaces, name: namespace });
-  const isNamespaceLost = isLeft && deployment === null && !isApplied(live);
-  const own = isNamespaceLost ? ([live, deleted].find(tellsMode) ?? null) : live;
-  const enforcement = labelsOf(own)[enforcementLabel] ?? null;
-  const known = record?.components ?? (await guessComponents(client, namespace, deployment));
-  const kinds = isLeft ? await readMissingKinds(client, known) : [];
-  // A policy that went with its CRD was not deleted to remove its component.
-  const arePoliciesLost = record !== null && kinds.includes('ClusterLockPolicy');
+  const isNamespaceLost = hasClusterObjects && deployment === null && !isFromManifests(live);
+  const labelled = isNamespaceLost ? ([live, deleted].find(tellsMode) ?? null) : live;
+  const enforcement = labelsOf(labelled)[enforcementLabel] ?? null;
+  const declared = declaredFoldersIn(binding, namespace);
+  const areComponentsLost = declared === null && (hasClusterObjects || deployment !== null);
+  const known = areComponentsLost ? named : (declared ?? []);
+  const kinds = hasClusterObjects ? await readMissingKinds(client, known) : [];
+  // Deleting a component's policy removes the component, but not if the policy only vanished with its CRD.
+  const arePoliciesLost = kinds.includes('ClusterLockPolicy');
   const kept = arePoliciesLost ? known : await withoutDeletedPolicies(client, known);
   // kubectl may have begun or ended audit-only since.
   const components = ordered([
@@ -91,21 +99,27 @@ export async function readInstalled(
   ]);
   const lost = {
     namespace: isNamespaceLost,
-    mode: isNamespaceLost && own === null,
-    components: isLeft && record === null && deployment === null,
+    mode: isNamespaceLost && labelled === null,
+    components: areComponentsLost,
+    image: hasClusterObjects && record === null && deployment === null,
     kinds,
   };
-  const shown = lost.components ? await readRemainingComponents(client, namespace) : [];
-  return { enforcement, deployment, record, components, lost, shown };
+  return { enforcement, deployment, record, declared: declared ?? [], components, lost };
+}
+
+/** The folders of the declared components, or null if they are not known. Those of a later version are left out. */
+function declaredFoldersIn(binding: unknown, namespace: string): readonly string[] | null {
+  const names = declaredComponentsIn(binding, namespace);
+  return names && ordered(componentNames.filter((each) => names.includes(each)).map(folderOfComponent));
 }
 
 /** Whether the manifests have made the namespace. One from `kubectl create namespace` has none of their labels. */
-function isApplied(namespace: Namespace | null): boolean {
+function isFromManifests(namespace: Namespace | null): boolean {
   return labelsOf(namespace)['app.kubernetes.io/name'] === 'lockwarden';
 }
 
 function tellsMode(namespace: Namespace | null): boolean {
-  return isApplied(namespace) || enforcementLabel in labelsOf(namespace);
+  return isFromManifests(namespace) || enforcementLabel in labelsOf(namespace);
 }
 
 async function readMissingKinds(
@@ -130,33 +144,6 @@ async function withoutDeletedPolicies(
 }
 
 /**
- * Infers the components of an installation without a record. Includes all that are a policy; the caller drops those whose policy is
- * missing.
- */
-async function guessComponents(
-  client: KubeClient,
-  namespace: string,
-  deployment: Deployment | null,
-): Promise<readonly string[]> {
-  const policies = Object.keys(policyComponents);
-  if (deployment === null) return policies;
-  const exists = async (apiVersion: string, plural: string, place: object = {}): Promise<boolean> =>
-    (await get(client, { apiVersion, plural, name: 'lockwarden', ...place })) !== null;
-  const has = {
-    failoverRole: (await get(client, { ...clusterRoles, name: 'lockwarden-failover' })) !== null,
-    priorityLevel: await exists(flowControlApi, 'prioritylevelconfigurations'),
-    serviceMonitor: await exists('monitoring.coreos.com/v1', 'servicemonitors', { namespace }),
-    prometheusRule: await exists('monitoring.coreos.com/v1', 'prometheusrules', { namespace }),
-  };
-  // A certificate of the user's own needs the same flag as one from cert-manager.
-  const isIssued = await exists('cert-manager.io/v1', 'certificates', { namespace, name: 'lockwarden-tls' });
-  // An edit, such as an anti-affinity, is no component.
-  const applied = (parsedAnnotationOf(deployment, lastAppliedKey) ?? deployment) as Deployment;
-  const traced = componentsIn({ deployment: applied, enforcement: null, has });
-  return [...policies, ...traced.filter((each) => each !== 'cert-manager' || isIssued)];
-}
-
-/**
  * Throws if the cluster has LockFences. Without the component `fences`, their admission policies would go on rejecting, and nobody would
  * update them.
  * @throws LockwardenError; KubeError
@@ -165,6 +152,6 @@ export async function requireNoFences(client: KubeClient): Promise<void> {
   const fences = await listWithoutPaging(client, lockFenceResource).catch(nullOnErrorKind('not-found'));
   if (fences !== null && fences.length > 0)
     throw usageError(
-      'delete your LockFences before you remove the component; `kubectl get lockfences -A` lists them',
+      `delete your LockFences before you remove the component; ${inlineStep`kubectl get lockfences -A`} lists them`,
     );
 }

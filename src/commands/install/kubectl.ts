@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { parseAllDocuments } from 'yaml';
-import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { parseJson, textAt } from '../../core/locks/json.ts';
 import { hasKubeconfig, requireUnpipedKubeconfig } from '../../kube-client/login/kubeconfig.ts';
@@ -55,17 +55,14 @@ export function render(overlay: Overlay): Promise<string> {
   return withKustomization(overlay, (folder) => runTool('kubectl', ['kustomize', folder]).stdout);
 }
 
-/** Parses rendered manifests. */
 export function objectsOf(manifests: string): readonly KubeObject[] {
   return parseAllDocuments(manifests).map((document) => document.toJS() as KubeObject);
 }
 
-/** The flags `--kubeconfig` and `--context` for kubectl, which takes them as lockwarden does. */
-function clusterArguments({ kubeconfig, context }: KubeconfigFlags): readonly string[] {
-  return [
-    ...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]),
-    ...(context === undefined ? [] : [`--context=${context}`]),
-  ];
+/** The flags with which kubectl reaches the pinned cluster. It takes `--kubeconfig` and `--context` as lockwarden does. */
+function clusterArguments({ kubeconfig, context, server, tlsServerName }: PinnedCluster): readonly string[] {
+  const flags = { kubeconfig, context, server, 'tls-server-name': tlsServerName };
+  return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : `--${flag}=${value}`));
 }
 
 /** Runs a command such as `apply` on objects, and returns its warnings, unless a terminal has shown them. @throws LockwardenError `ToolFailed` */
@@ -75,16 +72,12 @@ export function kubectl(
   items: readonly KubeObject[],
 ): readonly string[] {
   if (items.length === 0) return [];
-  const server = [
-    ...(cluster.server === undefined ? [] : [`--server=${cluster.server}`]),
-    ...(cluster.tlsServerName === undefined ? [] : [`--tls-server-name=${cluster.tlsServerName}`]),
-  ];
   // A login plugin may ask for a code, but kubectl gives it no standard input if it reads the objects from there.
   const folder = mkdtempSync(join(tmpdir(), 'lockwarden-'));
   try {
     const file = join(folder, 'objects.json');
     writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-    const all = [...args, ...clusterArguments(cluster), ...server, `--filename=${file}`];
+    const all = [...args, ...clusterArguments(cluster), `--filename=${file}`];
     const { stderr } = runTool('kubectl', all, process.stdin.isTTY || process.stderr.isTTY);
     return stderr.split('\n').filter((line) => line !== '');
   } finally {

@@ -1,16 +1,37 @@
 /** Says what an installation has lost, and which of that a run cannot bring back. Pure. */
+import { usageError } from '../../runtime/errors.ts';
 import { joinWords } from '../../text/print/words.ts';
-import { nameOfComponent, ordered, policyComponents } from './components.ts';
+import { nameOfComponent, narrowingComponents, ordered, policyComponents } from './components.ts';
 import type { Installed } from './installed.ts';
+import type { InstallRequest } from './plan.ts';
 
 /**
- * Warns of what was deleted with the namespace, the Deployment or a CRD, and names the recorded components that this run leaves out.
+ * Throws if an installation does not list its components, unless the flags add or remove each one that takes permissions away. So none of
+ * those is lost by omission, and a run that is only meant to add one component is not taken for the whole list.
+ *
+ * @throws LockwardenError `UsageInvalid`
+ */
+export function requireKnownComponents(
+  { components: { added, removed, keepsInstalled } }: InstallRequest,
+  { lost }: Installed,
+  namespace: string,
+): void {
+  const named = [...added, ...removed];
+  if (!lost.components || !keepsInstalled || narrowingComponents.every((each) => named.includes(each)))
+    return;
+  throw usageError(
+    `lockwarden in \`${namespace}\` does not declare its components, so nothing was changed. Name all that it has with --component. ${joinWords(narrowingComponents)} narrow its account, so name each of them with --remove-component if it does not have it (docs/install.md#repair)`,
+  );
+}
+
+/**
+ * Warns of what was deleted with the namespace, the Deployment or a CRD, and names the declared components that this run leaves out.
  * @param kept the components of this run, and those that the user removes
  */
 export function describeLosses(installed: Installed, kept: readonly string[]): readonly string[] {
   return [
     ...lostWithNamespace(installed),
-    ...lostWithDeployment(installed, kept),
+    ...lostWithDeployment(installed),
     ...lostWithCrds(installed),
     ...leftOut(installed, kept),
   ];
@@ -23,32 +44,28 @@ function lostWithNamespace({ lost }: Installed): readonly string[] {
   ];
 }
 
-function lostWithDeployment({ lost, shown = [] }: Installed, kept: readonly string[]): readonly string[] {
-  if (!lost.components) return [];
-  const warning = 'Warning: the former components and image are not known, so only those that you name count';
-  const unnamed = shown.filter((name) => !kept.map(nameOfComponent).includes(name));
-  if (unnamed.length === 0) return [warning];
+function lostWithDeployment({ lost }: Installed): readonly string[] {
+  if (!lost.image) return [];
   return [
-    warning,
-    `The remaining objects show components that this run leaves out. To have them, run this command again with --component ${unnamed.join(' ')}`,
+    'Warning: the former image is not known, because the Deployment is gone. If you had named one, name it again',
   ];
 }
 
-function lostWithCrds({ lost: { kinds }, record }: Installed): readonly string[] {
+function lostWithCrds({ lost: { kinds, components } }: Installed): readonly string[] {
   if (kinds.length === 0) return [];
-  // Without a record, the installation may never have had them.
-  return record === null
+  // An installation that declares nothing may never have had them.
+  return components
     ? [
-        `Warning: the cluster has no CRD for ${joinWords(kinds, 'or')}. If one was deleted, so were its objects. Then apply yours again, and name the components add-ons and kube-system again if you had them`,
+        `Warning: the cluster has no CRD for ${joinWords(kinds, 'or')}. If one was deleted, so were its objects. Then apply yours again`,
       ]
     : [`Warning: every ${joinWords(kinds)} was deleted with its CRD. Apply your own again after this run`];
 }
 
-/** A line for each recorded component that this run drops unasked. audit-only has its own message. */
-function leftOut({ record, components }: Installed, kept: readonly string[]): readonly string[] {
+/** A line for each declared component that this run drops unasked. */
+function leftOut({ declared, components }: Installed, kept: readonly string[]): readonly string[] {
   const isKept = (each: string): boolean => ordered([...kept, each]).join() === ordered(kept).join();
-  return (record?.components ?? [])
-    .filter((each) => each !== 'audit-only' && !isKept(each))
+  return declared
+    .filter((each) => !isKept(each))
     .map((each) => {
       const why = components.includes(each) ? 'this run does not name it' : 'its policy was deleted';
       const name = nameOfComponent(each);
@@ -61,4 +78,15 @@ export function lostPolicyComponents({ lost, components }: Installed): readonly 
   return lost.kinds.includes('ClusterLockPolicy')
     ? components.filter((each) => each in policyComponents)
     : [];
+}
+
+/**
+ * The added components whose policy is applied afresh. If the list of components was lost, the user must name the installed ones too. Those
+ * do not count, so that their policies keep their edits.
+ */
+export function renewedComponents(
+  { lost, components }: Installed,
+  added: readonly string[],
+): readonly string[] {
+  return lost.components ? added.filter((each) => !components.includes(each)) : added;
 }

@@ -1,27 +1,33 @@
 /** Keeps an installation from changing between audit-only and enforcing by accident, and says when it does change. Pure. */
-import { clausesOf, editOfManifests, modeManual, stepForLabel } from '../../inspect/cluster/enforce-step.ts';
+import {
+  clausesOf,
+  editOfManifests,
+  modeManual,
+  stepForLabel,
+} from '../../inspect/cluster/checks/enforce-step.ts';
 import {
   savedManifestsOf,
   type LabelSource,
   type SavedManifests,
-} from '../../inspect/cluster/mode-source.ts';
+} from '../../inspect/cluster/snapshot/mode-source.ts';
 import { defaultEnforcementOf, enforcementLabel } from '../../policy/built-in.ts';
 import { usageError } from '../../runtime/errors.ts';
 import type { Installed } from './installed.ts';
 import type { InstallRequest } from './plan.ts';
 
 /**
- * Requires a flag for the mode if its label was lost. The record is no evidence, because kubectl may have changed the label since.
+ * Throws if the namespace's enforcement label was lost, unless a flag says whether to be audit-only. What the last run has recorded is no
+ * evidence, because kubectl may have changed the label since.
  *
  * @throws LockwardenError `UsageInvalid`
  */
 export function requireKnownMode(
-  { components: { added, removed, areKept } }: InstallRequest,
-  { lost, record }: Installed,
+  { components: { added, removed, keepsInstalled } }: InstallRequest,
+  { lost }: Installed,
   namespace: string,
 ): void {
-  if (!lost.mode || !areKept || [...added, ...removed].includes('audit-only')) return;
-  const others = record === null ? '. Name your components and your image too' : '';
+  if (!lost.mode || !keepsInstalled || [...added, ...removed].includes('audit-only')) return;
+  const others = lost.image ? '. If you had named an image, name it too' : '';
   throw usageError(
     `the namespace \`${namespace}\` was deleted, and only its label said whether lockwarden enforces, so nothing was changed. Add --no-audit-only if the cluster enforced, or --audit-only if it only recorded or you are not sure${others}`,
   );
@@ -53,7 +59,10 @@ function warnOfOutdated(saved: SavedManifests): string {
   return `Warning: if your saved manifests are audit-only, applying them again ends the rejections. So ${editOfManifests[saved]}`;
 }
 
-/** The comment above printed manifests. They are often applied again, long after the cluster has changed its mode. It stays true without the label. */
+/**
+ * The comment above printed manifests, which warns that applying them may change the mode: they are often applied again long afterwards.
+ * It is worded so that it stays true after the user has deleted the label.
+ */
 export function printedHeader(isAuditOnly: boolean): string {
   const lines = isAuditOnly
     ? [

@@ -1,6 +1,6 @@
 /** Chooses the namespace to install into. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import { findOwnNamespace } from '../../inspect/cluster/reading/own-namespace.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import { daemonSets, deployments, pods, statefulSets } from '../../kube-client/resources.ts';

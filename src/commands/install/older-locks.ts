@@ -1,12 +1,13 @@
 /** Says what the component leases-only changes for the ConfigMap and Endpoints locks of a cluster. */
 import { annotationLockKinds, describeLock, lockKindApiInfo } from '../../core/lock.ts';
-import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
-import { isOlderLockInUse } from '../../inspect/cluster/older-locks.ts';
-import { loadPolicies } from '../../inspect/cluster/policies.ts';
-import { resultOrKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
-import { ClusterReader } from '../../inspect/cluster/reading.ts';
-import { KubeError } from '../../kube-client/errors.ts';
+import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
+import { isOlderLockInUse } from '../../inspect/cluster/rows/older-locks.ts';
+import { loadPolicies } from '../../inspect/cluster/reading/policies.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import { KubeError, resultOrKubeError } from '../../kube-client/errors.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 
 /** LIMIT: more would push the other warnings off the screen. */
@@ -54,7 +55,7 @@ async function warningsIn(reading: ClusterReader): Promise<readonly string[]> {
       .map((lock) => `Warning: ${lock} is in use, and ${leasesOnlyComponent} does not protect it`),
     ...(more > 0
       ? [
-          `Warning: the same holds for ${countWithNoun(more, 'more lock')}, which \`lockwarden locks -A\` lists`,
+          `Warning: the same holds for ${countWithNoun(more, 'more lock')}, which ${inlineStep`lockwarden locks -A`} lists`,
         ]
       : []),
     ...unlisted,

@@ -3,7 +3,7 @@ import { addOnNamespace, addOnPolicy } from '../../policy/add-ons.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { policyComponents } from './components.ts';
 
-/** The policy of each component, and a lock that stands for those that it covers. No policy can name the lock `-`. */
+/** The policy of each component, and a sample of the locks that it covers. `-` stands for any add-on, because no policy can name it. */
 const components = [
   { policy: addOnPolicy.ref.name, lock: '-', whose: 'add-ons' },
   { policy: 'control-plane-guard', lock: 'kube-scheduler', whose: 'the control plane' },
@@ -11,21 +11,19 @@ const components = [
 
 /**
  * Whether the stand-in must cover `kube-system`, because a policy may reject writes there, now or after audit-only. The policies of removed
- * components do not count. The chart has the same rule.
+ * components do not count. The Helm chart has the same rule.
  */
 export function needsStandInForKubeSystem(store: PolicyStore, removed: readonly string[]): boolean {
-  const gone = Object.entries(policyComponents).flatMap(([component, name]) =>
+  const removedPolicies = Object.entries(policyComponents).flatMap(([component, name]) =>
     removed.includes(component) ? name : [],
   );
   const policies = store
     .policiesFor(addOnNamespace)
-    .filter(({ ref }) => ref.namespace !== '' || !gone.includes(ref.name));
-  const naming = policies.filter(({ spec }) => spec.match?.namespaces?.includes(addOnNamespace));
-  return (
-    naming.length > 0 &&
-    [...naming, ...store.inForceIn(addOnNamespace)].some(
-      ({ spec }) => (spec.rules ?? []).length > 0 || (spec.enforcement ?? 'Deny') === 'Deny',
-    )
+    .filter(({ ref }) => ref.namespace !== '' || !removedPolicies.includes(ref.name));
+  const namingKubeSystem = policies.filter(({ spec }) => spec.match?.namespaces?.includes(addOnNamespace));
+  if (namingKubeSystem.length === 0) return false;
+  return [...namingKubeSystem, ...store.inForceIn(addOnNamespace)].some(
+    ({ spec }) => (spec.rules ?? []).length > 0 || (spec.enforcement ?? 'Deny') === 'Deny',
   );
 }
 
@@ -38,6 +36,6 @@ export function overrideWarnings(store: PolicyStore): readonly string[] {
     const isRejected = effective.settings.enforcement.PrematureTakeover === 'Deny';
     if (isRejected === (store.enforcement === 'Deny')) return [];
     const source = effective.sources.get('rules[PrematureTakeover]') ?? effective.sources.get('enforcement');
-    return `Warning: ${source ?? 'a policy'} overrides the installation’s enforcement, so thefts from ${whose} are ${isRejected ? 'still' : 'not'} rejected (docs/install-options.md#audit-only)`;
+    return `Warning: ${source ?? 'a policy'} overrides the installation’s enforcement, so thefts from ${whose} are ${isRejected ? 'still' : 'not'} rejected (docs/reference/installation.md#the-mode)`;
   });
 }

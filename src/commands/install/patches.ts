@@ -1,10 +1,9 @@
 /** What the installer changes in the manifests, so that they fit the cluster. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { nullOnErrorKind } from '../../kube-client/errors.ts';
-import { listWithoutPaging } from '../../kube-client/list.ts';
 import { objectAt, textAt } from '../../core/locks/json.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import type { Patch } from './overlay.ts';
+import { listPrometheuses } from './prometheus.ts';
 
 /** Keeps the value that an administrator has given the namespace's enforcement label, which `kubectl apply` would reset. */
 export function enforcementPatch(value: string): Patch {
@@ -19,11 +18,9 @@ export function pullSecretPatches(names: readonly string[]): readonly Patch[] {
     : [{ kind: 'Deployment', op: 'add', path: '/spec/template/spec/imagePullSecrets', value }];
 }
 
-const prometheuses = { apiVersion: 'monitoring.coreos.com/v1', plural: 'prometheuses' };
-
 /** Sets the labels that the cluster's Prometheus selects, and admits its namespace. Null unless there is exactly one. @throws KubeError */
 export async function prometheusPatches(client: KubeClient): Promise<readonly Patch[] | null> {
-  const all = (await listWithoutPaging(client, prometheuses).catch(nullOnErrorKind('not-found'))) ?? [];
+  const all = await listPrometheuses(client);
   if (all.length !== 1) return null;
   const labelled = (kind: string, selector: string): readonly Patch[] => {
     const wanted = objectAt(all[0], 'spec', selector, 'matchLabels');

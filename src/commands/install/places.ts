@@ -1,5 +1,5 @@
 /** Finds where a cluster serves the objects of the manifests. */
-import { flowControlApi } from '../../inspect/cluster/read-fit.ts';
+import { flowControlApi } from '../../inspect/cluster/reading/read-fit.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
@@ -51,12 +51,12 @@ export async function placeAll(
       ? 'it needs `--component no-flow-control`'
       : 'lockwarden needs Kubernetes 1.30 or later, and some components need more';
   throw usageError(
-    `the cluster has no ${missing.kind ?? ''} in ${missing.apiVersion ?? ''}, so nothing was changed; ${remedy} (docs/install-options.md#components)`,
+    `the cluster has no ${missing.kind ?? ''} in ${missing.apiVersion ?? ''}, so nothing was changed; ${remedy} (docs/reference/installation.md#components)`,
   );
 }
 
 async function resourcesOf(client: KubeClient, apiVersion: string) {
-  // Its CRD may be among the objects.
+  // The cluster is not asked about ClusterLockPolicies, because this run may be about to apply their CRD.
   const policy = policyResources.ClusterLockPolicy;
   if (apiVersion === policy.apiVersion)
     return [{ kind: 'ClusterLockPolicy', name: policy.plural, namespaced: false }];

@@ -1,5 +1,5 @@
 /** Works out the manifests from a request and from what is installed. It changes nothing in the cluster. */
-import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
@@ -20,18 +20,18 @@ export interface InstallRequest {
   /** The namespace to install into. Null means where lockwarden is installed, or else lockwarden-system. */
   readonly namespace: string | null;
   /**
-   * The components to add and remove, as folders relative to manifests/components. `areKept` says whether the installed ones count as
+   * The components to add and remove, as folders relative to manifests/components. `keepsInstalled` says whether the installed ones count as
    * given.
    */
   readonly components: {
     readonly added: readonly string[];
     readonly removed: readonly string[];
-    readonly areKept: boolean;
+    readonly keepsInstalled: boolean;
   };
   /** The name of the pull secret. Null keeps those of the installation. */
   readonly pullSecret: string | null;
   /** Resolves to the user's image. It may build that, so it is called after the cluster has been checked. */
-  readonly shipImage: (() => Promise<string>) | null;
+  readonly resolveImage: (() => Promise<string>) | null;
   /** The image of Node on which to run this command's program. True means the official one. */
   readonly nodeImage: string | true | null;
 }
@@ -39,7 +39,7 @@ export interface InstallRequest {
 /** What a run installs. */
 export interface Plan {
   readonly namespace: string;
-  /** The components before the run, or none without `areKept`. `components` has those after it. */
+  /** The components before the run, or none without `keepsInstalled`. `components` has those after it. */
   readonly before: readonly string[];
   readonly components: readonly string[];
   readonly source: Source;
@@ -53,8 +53,8 @@ export function componentsFor(
   { components }: InstallRequest,
   installed: Installed,
 ): Pick<Plan, 'before' | 'components'> {
-  const { added, removed, areKept } = components;
-  const before = areKept ? installed.components : [];
+  const { added, removed, keepsInstalled } = components;
+  const before = keepsInstalled ? installed.components : [];
   return { before, components: ordered([...before.filter((each) => !removed.includes(each)), ...added]) };
 }
 
@@ -84,8 +84,10 @@ export async function planOf(
   const program =
     packed === null || client === null ? packed : await withUsableNames(client, deployment, packed);
   const { before } = componentsFor(request, installed);
+  // The stand-in's folder lies beside manifests/components, because users do not choose it.
+  const folders = coversKubeSystem ? [...components, '../kube-system-stand-in'] : components;
   const manifests = await render({
-    components: coversKubeSystem ? [...components, '../kube-system-stand-in'] : components,
+    components: folders,
     namespace,
     patches: [...patches, ...keptLabelPatches(request, installed, components)],
     deployment:
@@ -105,8 +107,8 @@ export function keptLabelPatches(
   return isKept && enforcement !== null ? [enforcementPatch(enforcement)] : [];
 }
 
-async function namedSource({ shipImage, nodeImage }: InstallRequest): Promise<Source | null> {
-  if (shipImage !== null) return { kind: 'image', image: await shipImage() };
+async function namedSource({ resolveImage, nodeImage }: InstallRequest): Promise<Source | null> {
+  if (resolveImage !== null) return { kind: 'image', image: await resolveImage() };
   return nodeImage === null ? null : { kind: 'program', image: nodeImage === true ? null : nodeImage };
 }
 
@@ -120,12 +122,15 @@ export function objectsToApply({ manifests }: Plan, added: readonly string[]): r
   );
 }
 
-/** The objects that only the former components have. CRDs hold the users' objects, and API servers need the anchors, so both stay. */
+/**
+ * The objects that only the former components have. Two kinds stay: CRDs, which hold the users' objects, and the anchors, which are
+ * admission policies that keep API servers watching Leases (docs/development/installation.md#the-anchor).
+ */
 export async function obsoleteObjects(
   { namespace, before, components, manifests }: Plan,
   removed: readonly string[],
 ): Promise<readonly KubeObject[]> {
-  // The removed components are added, because an interrupted run may have dropped them from the record.
+  // The removed components are added, because an interrupted run may have dropped them from the ClusterRoleBinding, which lists the components.
   const former = ordered([...before, ...removed]);
   if (former.join() === components.join()) return [];
   const idOf = ({ kind, metadata }: KubeObject): string => `${kind ?? ''}/${metadata?.name ?? ''}`;

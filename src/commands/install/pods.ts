@@ -1,5 +1,5 @@
 /** The patches that make the Deployment run an image, or a program from Secrets. Pure. */
-import { defaultImageKey } from '../../inspect/cluster/mode-source.ts';
+import { defaultImageKey } from '../../inspect/cluster/snapshot/mode-source.ts';
 import type { Container, Deployment } from '../../kube-client/objects.ts';
 import type { Program } from './program.ts';
 import { unpackerName } from './source.ts';
@@ -11,12 +11,12 @@ import { unpackerName } from './source.ts';
 const unpackScript = `const fs = require('fs'), path = require('path');
 const [digest, from, to] = process.argv.slice(1);
 const fail = (message) => { console.error(message); process.exit(1); };
-if (parseInt(process.versions.node) < 24) fail('lockwarden needs Node 24 or later, and this image has ' + process.version);
+if (parseInt(process.versions.node) < 26) fail('lockwarden needs Node 26 or later, and this image has ' + process.version);
 const parts = fs.readdirSync(from).filter((name) => !name.startsWith('.')).sort().map((name) => fs.readFileSync(path.join(from, name)));
 let whole = '';
 try { whole = require('zlib').gunzipSync(Buffer.concat(parts)); } catch {}
 if (require('crypto').createHash('sha256').update(whole).digest('hex') !== digest)
-  fail('the program in the Secrets was altered; lockwarden install restores it');
+  fail('the program in the Secrets was altered');
 for (const [name, text] of Object.entries(JSON.parse(whole))) {
   fs.mkdirSync(path.dirname(path.join(to, name)), { recursive: true });
   fs.writeFileSync(path.join(to, name), text);

@@ -1,4 +1,4 @@
-/** The program as the content of Secrets, for pods that run a plain image of Node. Pure. */
+/** Packs lockwarden's bundled code into Secrets, so that pods can run it on a plain image of Node, without an image of its own. Pure. */
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Secret } from '../../kube-client/objects.ts';
@@ -52,7 +52,7 @@ export function packProgram(files: Readonly<Record<string, string>>, runtime: Ru
 
 export function secretOf({ key, name, content }: Part, namespace: string): Secret {
   const packed = gzipSync(content);
-  // The header names the operating system. It is always Unix here, because the Secret is immutable.
+  // This byte of the gzip header names the operating system. Always say Unix (3), so that the immutable Secret is the same from any system.
   packed[9] = 3;
   return {
     apiVersion: 'v1',

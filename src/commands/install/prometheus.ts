@@ -25,10 +25,16 @@ const resourceOf = (plural: string): Resource<Monitoring> => ({
   plural,
 });
 
+/** Lists the cluster's Prometheuses. Empty if it lacks their CRD. @throws KubeError */
+export async function listPrometheuses(client: KubeClient): Promise<readonly Monitoring[]> {
+  return (
+    (await listWithoutPaging(client, resourceOf('prometheuses')).catch(nullOnErrorKind('not-found'))) ?? []
+  );
+}
+
 /** One sentence for each object that no Prometheus selects. Empty if the cluster has no Prometheus. @throws KubeError */
 export async function prometheusWarnings(client: KubeClient, namespace: string): Promise<readonly string[]> {
-  const all =
-    (await listWithoutPaging(client, resourceOf('prometheuses')).catch(nullOnErrorKind('not-found'))) ?? [];
+  const all = await listPrometheuses(client);
   if (all.length === 0) return [];
   const labels = labelsOf(await get(client, { ...namespaces, name: namespace }));
   const warnings: string[] = [];
@@ -46,7 +52,7 @@ export async function prometheusWarnings(client: KubeClient, namespace: string):
         ? `no \`${field}NamespaceSelector\` selects the namespace \`${namespace}\``
         : `no \`${field}Selector\` selects its labels`;
     warnings.push(
-      `Warning: no Prometheus reads lockwarden’s ${kind}, because ${why} (docs/alerts.md#set-up)`,
+      `Warning: no Prometheus reads lockwarden’s ${kind}, because ${why} (docs/operations.md#alerts)`,
     );
   }
   return warnings;

@@ -3,13 +3,14 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { get } from '../../kube-client/requests.ts';
 import { secrets } from '../../kube-client/resources.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { deploymentPlace } from '../../inspect/cluster/deployment-place.ts';
+import { inlineStep } from '../../text/print/advice.ts';
+import { deploymentPlace } from '../../inspect/cluster/reading/installation.ts';
 
 /** The types of Secret that hold a registry's credentials. The kubelet silently ignores any other. */
 const pullTypes = ['kubernetes.io/dockerconfigjson', 'kubernetes.io/dockercfg'];
 
-const creation =
-  'create it with `kubectl create secret docker-registry` (docs/install.md#a-registry-with-a-password)';
+const creation = (): string =>
+  `create it with ${inlineStep`kubectl create secret docker-registry`} (docs/platforms.md#a-registry-with-a-password)`;
 
 /**
  * The Secret that the user names, or else those that the installed pods use, or else the recorded ones.
@@ -30,7 +31,7 @@ export async function choosePullSecrets(
   const secret = await get(client, { ...secrets, namespace, name: wanted });
   if (pullTypes.includes(secret?.type ?? '')) return [wanted];
   const problem = secret === null ? 'does not exist' : 'is not of the type for registries';
-  throw usageError(`the Secret \`${wanted}\` in \`${namespace}\` ${problem}; ${creation}`);
+  throw usageError(`the Secret \`${wanted}\` in \`${namespace}\` ${problem}; ${creation()}`);
 }
 
 /** Names the Secrets that are gone. The run goes on, because it creates their namespace, and nodes may have the image. @throws KubeError */
@@ -44,6 +45,6 @@ export async function pullSecretWarnings(
     .filter((_, index) => stored[index] === null)
     .map(
       (name) =>
-        `Warning: the pull secret \`${name}\` is gone, so nodes may fail to pull the image; ${creation}`,
+        `Warning: the pull secret \`${name}\` is gone, so nodes may fail to pull the image; ${creation()}`,
     );
 }

@@ -5,14 +5,14 @@
  * INVARIANT: the record is applied with the manifests. So a `kubectl apply` by an earlier release removes it, and leaves no outdated one.
  */
 import { asStringList, listAt, parseJson, textAt } from '../../core/locks/json.ts';
-import { installRecordKey } from '../../inspect/cluster/lost-components.ts';
+import { installRecordKey, isBindingOf } from '../../inspect/cluster/snapshot/declared-components.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
-import { componentNames, foldersOf, nameOfComponent } from './components.ts';
+import { nameOfComponent } from './components.ts';
 import type { Source } from './source.ts';
+import { withAnnotations } from '../../kube-client/annotations.ts';
 
 export interface InstallRecord {
   readonly version: string;
-  readonly components: readonly string[];
   /** The components that the installer must not choose by itself. */
   readonly declined: readonly string[];
   readonly apiServerPorts: readonly number[];
@@ -22,18 +22,23 @@ export interface InstallRecord {
 
 /** Copies an object, with `value` as JSON in the annotation `key`. */
 export function annotated<T extends KubeObject>(object: T, key: string, value: unknown): T {
-  const annotations = { ...object.metadata?.annotations, [key]: JSON.stringify(value) };
-  return { ...object, metadata: { ...object.metadata, annotations } };
+  return withAnnotations(object, { [key]: JSON.stringify(value) });
 }
 
-/** Parses the JSON in an object's annotation. */
 export function parsedAnnotationOf(object: unknown, key: string): unknown {
   return parseJson(textAt(object, 'metadata', 'annotations', key));
 }
 
-/** Adds the record to lockwarden's ClusterRoleBinding among the objects. */
-export function withRecord(objects: readonly KubeObject[], record: InstallRecord): readonly KubeObject[] {
-  const stored = { ...record, components: record.components.map(nameOfComponent) };
+/**
+ * Adds the record to lockwarden's ClusterRoleBinding among the objects. It repeats the components, because the `install` of 0.9.0 would
+ * otherwise remove them all when somebody goes back.
+ */
+export function withRecord(
+  objects: readonly KubeObject[],
+  record: InstallRecord,
+  components: readonly string[],
+): readonly KubeObject[] {
+  const stored = { ...record, components: components.map(nameOfComponent) };
   return objects.map((each) =>
     each.kind === 'ClusterRoleBinding' && each.metadata?.name === 'lockwarden'
       ? annotated(each, installRecordKey, stored)
@@ -43,14 +48,12 @@ export function withRecord(objects: readonly KubeObject[], record: InstallRecord
 
 /** Reads the record from the ClusterRoleBinding. Null if it has no readable one, or belongs to an installation in another namespace. */
 export function recordIn(binding: unknown, namespace: string): InstallRecord | null {
-  if (!listAt(binding, 'subjects').some((each) => textAt(each, 'namespace') === namespace)) return null;
+  if (!isBindingOf(binding, namespace)) return null;
   const stored = parsedAnnotationOf(binding, installRecordKey);
   const kind = textAt(stored, 'source', 'kind');
   if (kind !== 'image' && kind !== 'program') return null;
   return {
     version: textAt(stored, 'version'),
-    // A later version may have more components.
-    components: foldersOf(componentNames.filter((each) => listAt(stored, 'components').includes(each))),
     declined: asStringList(listAt(stored, 'declined')),
     apiServerPorts: listAt(stored, 'apiServerPorts').filter((each) => typeof each === 'number'),
     source: { kind, image: textAt(stored, 'source', 'image') || null },

@@ -2,7 +2,8 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import { obstacleOf, readProgress, type Obstacle, type Progress } from '../../inspect/cluster/rollout.ts';
+import { readProgress, type Progress } from '../../inspect/cluster/reading/rollout.ts';
+import { obstacleOf, type Obstacle } from '../../inspect/cluster/checks/pod-obstacles.ts';
 
 interface Environment {
   readonly client: KubeClient;

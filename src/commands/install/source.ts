@@ -1,20 +1,17 @@
 /** Chooses what the pods run: an image of lockwarden, or this command's program on an image of Node. Pure. */
 import { parseJson, textAt } from '../../core/locks/json.ts';
-import { defaultImageKey } from '../../inspect/cluster/mode-source.ts';
-import { placeholderRepository } from '../../inspect/cluster/no-image.ts';
-import type { Deployment } from '../../kube-client/objects.ts';
+import { defaultImageKey } from '../../inspect/cluster/snapshot/mode-source.ts';
+import { placeholderRepository } from '../../inspect/cluster/checks/no-image.ts';
+import type { Container, Deployment } from '../../kube-client/objects.ts';
 import { lastAppliedKey } from '../../core/last-applied.ts';
 import { writersOf } from '../../kube-client/owner.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { replicaContainerOf } from './components.ts';
 
 /**
  * What the pods run: an `image` of lockwarden, or the `program` from Secrets on an image of Node. A null image is the default one, which a
  * later version may replace.
  */
-export type Source =
-  | { readonly kind: 'image'; readonly image: string | null }
-  | { readonly kind: 'program'; readonly image: string | null };
+export type Source = Readonly<{ kind: 'image' | 'program'; image: string | null }>;
 
 /** The image in the shipped manifests. Unless it is published, it is a placeholder. */
 export interface ShippedImage {
@@ -40,21 +37,22 @@ export function keptSource(
   recorded: Source | null = null,
 ): Source {
   if (recorded === null) return sourceIn(deployment, shipped);
-  const live =
-    deployment?.metadata?.annotations?.[defaultImageKey] === undefined ? null : sourceIn(deployment, shipped);
+  const isByInstaller = deployment?.metadata?.annotations?.[defaultImageKey] !== undefined;
+  const live = isByInstaller ? sourceIn(deployment, shipped) : null;
   // `kubectl set image` changes the image, but not where the program comes from.
   if (live?.kind === recorded.kind) return live;
   return recorded.kind === 'image' && recorded.image === null ? sourceIn(null, shipped) : recorded;
 }
 
+/** Reads from the Deployment what its pods run. An image that the installer chose counts as the default, which this version replaces. */
 function sourceIn(deployment: Deployment | null, shipped: ShippedImage): Source {
   const fresh: Source = { kind: shipped.isPublished ? 'image' : 'program', image: null };
   if (deployment === null) return fresh;
-  const chosen = deployment.metadata?.annotations?.[defaultImageKey];
-  const image = askedImageOf(deployment, chosen);
+  const installersImage = deployment.metadata?.annotations?.[defaultImageKey];
+  const image = askedImageOf(deployment, installersImage);
   if (deployment.spec?.template?.spec?.initContainers?.some(({ name }) => name === unpackerName) === true)
-    return { kind: 'program', image: image === chosen ? null : image };
-  if (chosen !== undefined) return image === chosen ? fresh : { kind: 'image', image };
+    return { kind: 'program', image: image === installersImage ? null : image };
+  if (installersImage !== undefined) return image === installersImage ? fresh : { kind: 'image', image };
   if (repositoryOf(image) === repositoryOf(shipped.image)) return fresh;
   // It may come from a kustomization with patches, which the shipped manifests would undo.
   throw usageError(
@@ -66,18 +64,22 @@ const imageField = ['spec', 'template', 'spec', 'containers', 'k:{"name":"lockwa
 /** Matches the field managers that store what they send in kubectl's annotation. */
 const recordingWriter = /^(?:lockwarden|kubectl-client-side-apply)$/;
 /** Matches the field managers of rollbacks, other ways to apply manifests, and policy engines. Any other one may be a person's editor. */
-const otherMover = /^kubectl(?:-create)?$|controller|kyverno/;
+const knownImageWriter = /^kubectl(?:-create)?$|controller|kyverno/;
 
-/** The image before a policy moved it to a mirror or pinned its digest. The policy will do the same with the next one. */
-function askedImageOf(deployment: Deployment, chosen: string | undefined): string {
+/** The image as it was applied, before a mutating policy moved it to a mirror or pinned its digest, as it will do with the next one. */
+function askedImageOf(deployment: Deployment, installersImage: string | undefined): string {
   const live = replicaContainerOf(deployment)?.image ?? '';
   const sent = parseJson(textAt(deployment, 'metadata', 'annotations', lastAppliedKey));
   const applied = replicaContainerOf(sent ?? {})?.image;
   const writers = writersOf(deployment, imageField).filter((each) => !recordingWriter.test(each));
   if (applied !== undefined && writers.length === 0 && deployment.metadata?.managedFields) return applied;
-  if (!writers.every((each) => otherMover.test(each))) return live;
+  if (!writers.every((each) => knownImageWriter.test(each))) return live;
   const nameAndTagOf = (image = ''): string => image.replaceAll(/^.*\/|@.*/g, '');
-  return [applied, chosen].find((each) => nameAndTagOf(each) === nameAndTagOf(live)) ?? live;
+  return [applied, installersImage].find((each) => nameAndTagOf(each) === nameAndTagOf(live)) ?? live;
+}
+
+function replicaContainerOf(deployment: Deployment): Container | undefined {
+  return deployment.spec?.template?.spec?.containers?.find(({ name }) => name === 'lockwarden');
 }
 
 function repositoryOf(image: string): string {

@@ -1,19 +1,19 @@
 /** `lockwarden lint`: reports mistakes in policies, with file and line. */
 import { usageError } from '../../runtime/errors.ts';
-import { lintFences } from '../../features/fences/lint.ts';
+import { lintFenceManifests } from '../../features/fences/lint.ts';
 import { requireEmptyExport } from '../../text/input/looks-like.ts';
-import { lint as lintFiles } from '../../features/lint/lint.ts';
+import { lint as lintFiles } from '../../inspect/policy-files/lint.ts';
 import { formatData } from '../../text/print/data.ts';
 import { printable, escapeCiCommands } from '../../text/print/text.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { parseFlagChoice } from '../cli/choice.ts';
-import { processIo, type CommandIo } from '../cli/io.ts';
+import type { CommandIo } from '../cli/io.ts';
 import { readPolicyFiles } from '../cli/policy-files.ts';
+import { manifestsIn } from '../../text/input/manifests.ts';
 
 interface LintOptions {
   /** Files or folders; `-` is standard input. */
   readonly files: readonly string[];
-  readonly output: string;
+  readonly output: 'text' | 'json';
   /** lockwarden's own namespace. No policy applies to the locks in it. */
   readonly lockwardenNamespace: string;
 }
@@ -23,19 +23,18 @@ interface LintOptions {
  *
  * @throws LockwardenError `UsageInvalid` if a file cannot be read, or if the files have no policy or fence and are no empty export
  */
-export async function runLintCommand(options: LintOptions, io: CommandIo = processIo()): Promise<number> {
-  const format = parseFlagChoice('--output', options.output, ['text', 'json']);
+export async function runLintCommand(options: LintOptions, io: CommandIo): Promise<number> {
   if (options.files.length === 0)
     throw usageError('there is nothing to check: name files or folders, or `-` for standard input');
   const files = await readPolicyFiles(options.files, io.stdin);
   const { policies, findings: inPolicies } = lintFiles(files, options.lockwardenNamespace);
-  const { fences, findings: inFences } = lintFences(files);
+  const { fences, findings: inFences } = lintFenceManifests(manifestsIn(files));
   const findings = [...inPolicies, ...inFences];
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const warnings = findings.filter(({ severity }) => severity === 'warning').length;
   if (policies + fences + errors === 0) requireEmptyExport(files);
 
-  if (format === 'json') {
+  if (options.output === 'json') {
     io.stdout.write(
       formatData({ findings, files: files.length, policies, fences, errors, warnings }, 'json'),
     );

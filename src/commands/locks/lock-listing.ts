@@ -1,19 +1,23 @@
 /** Builds the report of `lockwarden locks` from a snapshot of the cluster. Pure. */
 import type { FindingCode } from '../../inspect/locks/finding-codes.ts';
-import { assessCluster, worstGeneralProblem } from '../../inspect/cluster/assessment.ts';
-import type { ClusterProblem } from '../../inspect/cluster/causes.ts';
-import type { LockwardenHealth } from '../../inspect/cluster/health.ts';
-import { ignoredLabelsIn, type IgnoredLabel } from '../../inspect/cluster/ignored-labels.ts';
-import type { UnreadData } from '../../inspect/cluster/limits.ts';
-import { lockedOutLocksIn, type LockedOutLock } from '../../inspect/cluster/lockouts.ts';
+import { assessCluster, worstGeneralProblem } from '../../inspect/cluster/checks/assessment.ts';
+import type { ClusterProblem } from '../../inspect/cluster/checks/causes.ts';
+import type { LockwardenHealth } from '../../inspect/cluster/snapshot/health/health.ts';
+import { ignoredLabelsIn, type IgnoredLabel } from '../../inspect/cluster/checks/ignored-labels.ts';
+import type { UnreadData } from '../../inspect/cluster/snapshot/limits.ts';
+import { lockedOutLocksIn, type LockedOutLock } from '../../inspect/cluster/checks/lockouts.ts';
 import {
   fenceProblemOf,
   policyProblemsIn,
   type PolicyProblem,
-} from '../../inspect/cluster/policy-problems.ts';
+} from '../../inspect/cluster/checks/policy-problems.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
-import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
+import {
+  unmatchedPoliciesIn,
+  type UnmatchedPolicy,
+} from '../../inspect/cluster/checks/unmatched-policies.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { addOnPolicyYaml } from './add-on-policy.ts';
 
 export interface LockListing {
@@ -39,8 +43,8 @@ export interface LockListing {
 }
 
 /** A blind spot: rejecting a second pod that uses the holder's identity leaves no trace in the lock. */
-const secondPods =
-  'whether a policy rejects a second pod with the holder’s identity; `lockwarden review --cluster` shows rejections';
+const secondPods = (): string =>
+  `whether a policy rejects a second pod with the holder’s identity; ${inlineStep`lockwarden review --cluster`} shows rejections`;
 
 /** A blind spot: with the component leases-only, no replica watches ConfigMap and Endpoints locks. */
 const olderRenewals = 'the renewals of ConfigMap and Endpoints locks, unless you add --watch';
@@ -68,7 +72,7 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
     needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: [
       ...findings.blindSpots,
-      ...(rejectsSecondPods ? [secondPods] : []),
+      ...(rejectsSecondPods ? [secondPods()] : []),
       ...(rows.some(({ isOlderInUse }) => isOlderInUse) ? [olderRenewals] : []),
     ],
     addOnPolicy: errors.length === 0 ? addOnPolicyYaml(rows.filter(isUncoveredAddOn), store) : null,

@@ -1,7 +1,7 @@
 /** The columns of the table that `lockwarden locks` prints. */
 import type { LockRef } from '../../core/lock.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
-import { isGuessedElsewhere } from '../../inspect/cluster/pods/pod-index.ts';
+import { isGuessedElsewhere } from '../../inspect/cluster/snapshot/pods/pod-index.ts';
 import { rowProblemsOf, shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { protectionStates } from '../../features/protection/protection.ts';
 import { clockOffsetCell, durationCell, emptyCell } from '../../text/print/cells.ts';
@@ -12,7 +12,7 @@ import { colourOfFinding } from '../output/finding-text.ts';
 export type RowUpdate = LockRow | (LockRef & { readonly deleted: true });
 
 const renewed: Column<LockRow> = ['RENEWED', ageCell];
-const protection: Column<LockRow> = ['PROTECTION', protectionCell];
+export const protectionColumn: Column<LockRow> = ['PROTECTION', protectionCell];
 const findings: Column<LockRow> = [
   'FINDINGS',
   (row) =>
@@ -24,7 +24,14 @@ const findings: Column<LockRow> = [
 ];
 
 /** The default columns. HOLDER shows the pod if it is known, which says more than the identity and is shorter. */
-const narrow: readonly Column<LockRow>[] = [['HOLDER', holderCell], renewed, protection, findings];
+function narrowWith(protection: Column<LockRow>): readonly Column<LockRow>[] {
+  return [['HOLDER', holderCell], renewed, protection, findings];
+}
+
+/** The default columns for one namespace, with the given one about protection. */
+export function lockColumnsWith(protection: Column<LockRow>): readonly Column<LockRow>[] {
+  return [['LOCK', lockKindSlashName], ...narrowWith(protection)];
+}
 
 const wide: readonly Column<LockRow>[] = [
   ['HOLDER', ({ holder }) => holder ?? emptyCell],
@@ -33,7 +40,7 @@ const wide: readonly Column<LockRow>[] = [
   ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
   ['CHANGES', ({ transitions }) => (transitions === null ? emptyCell : String(transitions))],
   ['POLICY', policyCell],
-  protection,
+  protectionColumn,
   ['STATE', ({ lease }) => lease],
   ['EVIDENCE', ({ evidence }) => evidence ?? emptyCell],
   ['EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
@@ -45,11 +52,15 @@ const wide: readonly Column<LockRow>[] = [
 ];
 
 export function locksTableColumns(isWide: boolean, allNamespaces: boolean): readonly Column<RowUpdate>[] {
-  const ofLock = (isWide ? wide : narrow).map(([title, text, style]): Column<RowUpdate> => [
-    title,
-    (row) => ('deleted' in row ? (title === 'PROTECTION' ? '(deleted)' : '') : text(row)),
-    (row) => ('deleted' in row ? null : (style?.(row) ?? null)),
-  ]);
+  const ofLock = (isWide ? wide : narrowWith(protectionColumn)).map((column): Column<RowUpdate> => {
+    const [title, text, style] = column;
+    const cellOfDeleted = column === protectionColumn ? '(deleted)' : '';
+    return [
+      title,
+      (row) => ('deleted' in row ? cellOfDeleted : text(row)),
+      (row) => ('deleted' in row ? null : (style?.(row) ?? null)),
+    ];
+  });
   const namespace: Column<RowUpdate> = ['NAMESPACE', (row) => row.namespace];
   return [...(allNamespaces ? [namespace] : []), ['LOCK', lockKindSlashName], ...ofLock];
 }
@@ -58,13 +69,12 @@ export function lockKindSlashName({ kind, name }: LockRef): string {
   return `${kind.toLowerCase()}/${name}`;
 }
 
-function holderCell(row: LockRow): string {
+export function holderCell(row: LockRow): string {
   const { size } = new Set(row.leaseless?.holders.map(({ identity }) => identity));
   if (size > 1) return `(${size} holders)`;
   return row.pod === null ? (row.holder ?? emptyCell) : podCell(row);
 }
 
-/** The text of the column PROTECTION. */
 export function protectionCell({ protection, hasLease }: LockRow): string {
   if (!hasLease && protection !== 'FailingClosed') return 'none: no lease';
   return protection === null ? 'not known' : protectionStates[protection][0];

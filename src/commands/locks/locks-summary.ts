@@ -2,20 +2,17 @@
 import { describeLock } from '../../core/lock.ts';
 import { describeGap, gapKey } from '../../features/protection/gaps.ts';
 import {
-  describeProtectionCounts,
-  emptyProtectionCounts,
+  protectionOrder,
+  protectionStates,
   type ProtectionState,
 } from '../../features/protection/protection.ts';
-import {
-  addOnLocksCommand,
-  addOnNamespace,
-  addOnsManual,
-  kubeSystemWebhookWarning,
-} from '../../policy/add-ons.ts';
+import { addOnNamespace, addOnsManual, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
-import { lockoutProblem } from '../../inspect/cluster/causes.ts';
+import { lockoutProblem } from '../../inspect/cluster/checks/causes.ts';
 import {
   exposingGapsOf,
+  gapsThatMatter,
   isAbandonedLock,
   rowProblemsOf,
   type LockRow,
@@ -25,8 +22,8 @@ import { leasesOnlyRemedy } from '../../policy/leases-only.ts';
 
 /** Whether the lock is excluded on purpose, like the Leases of nodes, of the control plane and of lockwarden itself. */
 export function isExcludedByDesign(row: LockRow): boolean {
-  const isWanted = isUncoveredAddOn(row) || row.isOlderInUse === true;
-  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isWanted;
+  const needsProtection = isUncoveredAddOn(row) || row.isOlderInUse === true;
+  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !needsProtection;
 }
 
 /**
@@ -45,7 +42,8 @@ export function addOnAdvice(
     'locks of add-ons are',
   );
   const fact = `${locks} excluded, like all of ${addOnNamespace}.`;
-  if (namespace === null) return [`${fact} \`${addOnLocksCommand}\` prints a policy.`];
+  if (namespace === null)
+    return [`${fact} ${inlineStep`lockwarden locks -n ${addOnNamespace}`} prints a policy.`];
   const component = `The component add-ons also covers add-ons that come later (${addOnsManual}).`;
   return [
     fact,
@@ -71,8 +69,10 @@ export function locksHeadline(listing: LockListing): string {
   const locksOut =
     first?.condition === 'LocksOut' ? `${first.policy} may leave a lock without a leader.` : null;
   const ofPolicy = first && `${first.policy} may not do what it seems to say.`;
-  if (cause !== null)
-    return `${cause.headline ?? `${cause.why}.`} ${problems ?? locksOut ?? ofPolicy ?? ''}`.trimEnd();
+  if (cause !== null) {
+    const aboutLocks = problems ?? locksOut ?? ofPolicy ?? '';
+    return `${cause.headline ?? `${cause.why}.`} ${aboutLocks}`.trimEnd();
+  }
   const unchecked = limits.length === 0 ? '' : ', but not everything could be checked';
   if (rows.length === 0)
     return locksOut ?? ofPolicy ?? `No problem was found${unchecked}. All locks are excluded on purpose.`;
@@ -86,21 +86,36 @@ export function locksHeadline(listing: LockListing): string {
     ofLocks(withoutLease, 'cannot be protected') ??
     abandoned ??
     `No problem was found in ${locks}${unchecked}.`;
-  const also = abandoned === null || abandoned === worst ? '' : ` ${abandoned}`;
-  return `${worst}${also} Against theft: ${protectionCountsOf(rows)}.`;
+  const counts = countLocksByState(rows).map(({ count, state }) => `${count} ${state}`);
+  return `${worst} Against theft: ${counts.join(', ')}.`;
 }
 
-/** Counts the locks by their protection, each lock once. */
-function protectionCountsOf(rows: readonly LockRow[]): string {
-  const counts = emptyProtectionCounts();
-  const others = { 'without a lease': 0, 'excluded on purpose': 0, 'not known': 0 };
-  for (const row of rows)
-    if (!row.hasLease) others['without a lease'] += 1;
-    else if (isExcludedByDesign(row)) others['excluded on purpose'] += 1;
-    else if (row.protection === null) others['not known'] += 1;
-    else counts[row.protection] += 1;
-  const parts = Object.entries(others).map(([words, count]) => (count === 0 ? '' : `${count} ${words}`));
-  return [describeProtectionCounts(counts), ...parts].filter((part) => part !== '').join(', ');
+const countedStates = [
+  ...protectionOrder.map((state) => protectionStates[state][0]),
+  'abandoned',
+  'without a lease',
+  'excluded on purpose',
+  'not known',
+] as const;
+
+type CountedState = (typeof countedStates)[number];
+
+/** Counts the locks by their protection, each lock once. States without a lock are left out. */
+export function countLocksByState(
+  rows: readonly LockRow[],
+): readonly { readonly state: CountedState; readonly count: number }[] {
+  const byState = Map.groupBy(rows, countedStateOf);
+  return countedStates
+    .map((state) => ({ state, count: byState.get(state)?.length ?? 0 }))
+    .filter(({ count }) => count > 0);
+}
+
+function countedStateOf(row: LockRow): CountedState {
+  if (!row.hasLease) return 'without a lease';
+  if (isExcludedByDesign(row)) return 'excluded on purpose';
+  if (row.protection === null) return 'not known';
+  const isLeftover = isAbandonedLock(row) && gapsThatMatter(row).length === 0;
+  return isLeftover ? 'abandoned' : protectionStates[row.protection][0];
 }
 
 function canBeStolen(row: LockRow): boolean {
@@ -124,14 +139,14 @@ export function withoutLeaseNote(rows: readonly LockRow[]): string {
 }
 
 /** Why a theft passes under rules that do not reject. The texts name no rule, so that different locks can share a line. */
-const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
+const whyTheftPasses: Readonly<Partial<Record<ProtectionState, string>>> = {
   AuditOnly: 'the rules are audit only, so a theft is recorded and not rejected',
   WarningOnly: 'the rules only warn, so a theft is not rejected',
 };
 
 /** Says that the lock's rules only record or warn. Undefined if thefts pass for another reason, such as an exempt user. */
 function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
-  return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
+  return protection !== null && gaps?.[0]?.cause === 'MildRule' ? whyTheftPasses[protection] : undefined;
 }
 
 /** Says which locks can be stolen, in one line for each reason. */
@@ -144,11 +159,7 @@ export function theftLines(rows: readonly LockRow[], nameOf: (row: LockRow) => s
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
         const mild = mildRulesOf(row);
-        return {
-          row,
-          key: mild ?? gapKey(gap),
-          why: mild ?? describeGap(gap).why,
-        };
+        return { row, key: mild ?? gapKey(gap), why: mild ?? describeGap(gap).why };
       }),
   );
   return [...Map.groupBy(gaps, ({ key }) => key).values()].flatMap(([first, ...others]) => {
@@ -180,13 +191,14 @@ export function locksNextStep(
   if (noLeader !== null) return uncapitalised(noLeader.remedy);
   // `untimed` gets no advice, because no setting can protect such a lock.
   const problems = rows.flatMap(rowProblemsOf).filter(({ code }) => code !== 'untimed');
-  const isBroken = state === 'Down' || state === 'Elsewhere';
+  const isLockwardenBroken = state === 'Down' || state === 'Elsewhere';
   const ofPolicy = policyStep(listing);
-  if (!isBroken && ofPolicy !== null && listing.policyProblems?.[0]?.condition === 'LocksOut')
-    return ofPolicy;
-  if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
-    return `${diagnoseCommand(namespace)} says why leaders were lost.`;
-  if (!isBroken && problems.length > 0) return 'correct the problems above.';
+  if (!isLockwardenBroken) {
+    if (ofPolicy !== null && listing.policyProblems?.[0]?.condition === 'LocksOut') return ofPolicy;
+    if (problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
+      return `${diagnoseCommand(namespace)} says why leaders were lost.`;
+    if (problems.length > 0) return 'correct the problems above.';
+  }
   if (cause !== null) return uncapitalised(cause.remedy);
   if (ofPolicy !== null) return ofPolicy;
   if (ignoredLabels.length > 0) return 'check the ignored label, for the reason above.';
@@ -194,19 +206,19 @@ export function locksNextStep(
     (row) =>
       (row.gaps === null || exposingGapsOf(row).length > 0) && row.hasLease && row.enforcement !== null,
   );
-  if (exposed === undefined && rows.some(({ isOlderInUse }) => isOlderInUse))
-    return `to protect a ConfigMap or Endpoints lock, ${leasesOnlyRemedy}.`;
-  if (exposed === undefined && rows.some(isUncoveredAddOn))
-    return namespace === null
-      ? `\`${addOnLocksCommand}\` shows how to protect the add-ons.`
-      : 'to protect the add-ons, give the policy above to `kubectl apply -f -`.';
   if (exposed === undefined) return stepWithoutProblem(rows, namespace);
   return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
-    ? '`lockwarden review --may-enforce` says whether you can enforce the rules, and how.'
-    : `\`lockwarden explain ${describeLock(exposed)}\` says what would protect it.`;
+    ? `${inlineStep`lockwarden review --may-enforce`} says whether you can enforce the rules, and how.`
+    : `${inlineStep`lockwarden explain ${describeLock(exposed)}`} says what would protect it.`;
 }
 
 function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {
+  if (rows.some(({ isOlderInUse }) => isOlderInUse))
+    return `to protect a ConfigMap or Endpoints lock, ${leasesOnlyRemedy}.`;
+  if (rows.some(isUncoveredAddOn))
+    return namespace === null
+      ? `${inlineStep`lockwarden locks -n ${addOnNamespace}`} shows how to protect the add-ons.`
+      : `to protect the add-ons, give the policy above to ${inlineStep`kubectl apply -f -`}.`;
   if (rows.some(isAbandonedLock))
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
   // Every cluster has the Leases of nodes, the control plane and lockwarden.
@@ -220,5 +232,5 @@ export function missingLockAdvice(namespace: string | null): string {
 }
 
 function diagnoseCommand(namespace: string | null): string {
-  return `\`lockwarden diagnose ${namespace === null ? '-A' : `-n ${namespace}`}\``;
+  return inlineStep`lockwarden diagnose ${namespace === null ? '-A' : ['-n', namespace]}`;
 }

@@ -4,16 +4,16 @@ import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { findingCodes, needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
 import type { ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
-import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { lockedOutLocksIn } from '../../inspect/cluster/lockouts.ts';
-import { readClusterSnapshot } from '../../inspect/cluster/read-cluster.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
+import { lockedOutLocksIn } from '../../inspect/cluster/checks/lockouts.ts';
+import { readClusterSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
 import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOf } from '../../inspect/cluster/snapshot.ts';
-import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
+import { unreadDataOf } from '../../inspect/cluster/snapshot/snapshot.ts';
+import { WatchedCluster } from '../../inspect/cluster/reading/watched-cluster.ts';
 import { lockListingOf, type LockListing } from './lock-listing.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
-import { cannotFail, requireNamespace } from '../cli/fail-on.ts';
-import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { uselessFailOnError, requireNamespace } from '../cli/fail-on.ts';
+import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
 import { LocksPrinter, type LocksPrinterOptions } from './locks-table.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
@@ -35,12 +35,9 @@ const objectsEveryMs = 10_000;
  *
  * @throws KubeError if no kind of lock can be listed
  */
-export async function runLocksCommand(
-  options: LocksCommandOptions,
-  io: CommandIo = processIo(),
-): Promise<number> {
-  const any = findingCodes.filter(needsAttention);
-  const failOn = parseFlagChoiceList('--fail-on', options.failOn, ['any', ...findingCodes], any);
+export async function runLocksCommand(options: LocksCommandOptions, io: CommandIo): Promise<number> {
+  const codesOfAny = findingCodes.filter(needsAttention);
+  const failOn = parseFlagChoiceList('--fail-on', options.failOn, ['any', ...findingCodes], codesOfAny);
   const flagged = parseNamespace(options.lockwardenNamespace);
   const config = kubeconfigOf(options);
   const namespace = options.allNamespaces
@@ -51,7 +48,7 @@ export async function runLocksCommand(
     const scope = { client, clock: io.clock, namespace, ownNamespace };
     const read = await readClusterSnapshot(scope);
     const listing = lockListingOf(read.snapshot, namespace);
-    if (failOn.length > 0 && !options.watch) await requireFindable(client, listing, failOn);
+    if (failOn.length > 0 && !options.watch) await requireFailOnCanMatch(client, listing, failOn);
     const printer = new LocksPrinter(options, io);
     printer.printAll(listing);
     if (hasFinding(listing, failOn)) return exitCodeForFindings;
@@ -66,14 +63,14 @@ export async function runLocksCommand(
   });
 }
 
-async function requireFindable(
+async function requireFailOnCanMatch(
   client: KubeClient,
   { namespace, rows, state, limits, needWatch }: LockListing,
   failOn: readonly FindingCode[],
 ): Promise<void> {
   if (namespace !== null && rows.length === 0) await requireNamespace(client, namespace);
   if (state === 'NotInstalled' && limits.length === 0 && failOn.every((code) => needWatch.includes(code)))
-    throw cannotFail(`without lockwarden, only a watch shows ${failOn.join(' and ')}; add --watch`);
+    throw uselessFailOnError(`without lockwarden, only a watch shows ${failOn.join(' and ')}; add --watch`);
 }
 
 async function follow(

@@ -21,7 +21,7 @@ export function auditSourceOf(files: readonly string[], { stdin, stderr }: Comma
  * does so only on a terminal, because the final report says the same.
  */
 export function auditSourceWithWarning(files: readonly string[], io: CommandIo): AuditLogSource {
-  const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAdvice}`;
+  const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAdvice()}`;
   const onMetadataOnly = (): void => {
     if (io.stderr.isTTY === true) io.stderr.write(`\nlockwarden: ${note}\n`);
   };

@@ -7,7 +7,8 @@ import {
   type LockProblem,
 } from '../../inspect/locks/finding-codes.ts';
 import { parseLockRef, type LockRef } from '../../core/lock.ts';
-import { releaseCommandLine } from '../../core/advice.ts';
+import { releaseStep } from '../../core/step.ts';
+import { formatStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
 import type { TextStyler, TextStyle } from '../../text/print/terminal.ts';
 import { countWithNoun } from '../../text/print/words.ts';
@@ -27,7 +28,7 @@ const splitBrainCodes: readonly string[] = [
 export function splitBrainAdvice(findings: readonly { readonly code: string }[]): readonly string[] {
   return findings.some(({ code }) => splitBrainCodes.includes(code))
     ? [
-        '“Protected” means against theft. It does not stop a pod that works without holding the lock: a fence does (docs/fences.md).',
+        '“Protected” means against theft. It does not stop a pod that works without holding the lock: a fence does (docs/extras/fences.md).',
       ]
     : [];
 }
@@ -56,7 +57,7 @@ export function formatLockFindings(
 }
 
 export function forcedReleaseAdvice(lock: LockRef): string {
-  return `only if you know that its process has stopped: ${releaseCommandLine(lock, { force: true })}`;
+  return `only if you know that its process has stopped: ${formatStep(releaseStep(lock, { force: true }))}`;
 }
 
 /** Formats the first few problems of each kind, for reports without a table of locks. The rest are only counted. */

@@ -1,8 +1,9 @@
 /** Formats incidents, the occasions on which a leader lost its lock, as text. Those with a common cause share a paragraph. */
-import { describeLeaderlessTime, type LockLossIncident } from '../../features/diagnosis/incident.ts';
-import { describePartlyNamedLock } from '../../features/diagnosis/lock-names.ts';
-import { slowFailoverWarning } from '../../features/diagnosis/remedy/durations.ts';
-import { isUndated } from '../../features/diagnosis/timing.ts';
+import { describeLeaderlessTime, type LockLossIncident } from '../../diagnosis/incidents/incident.ts';
+import { describePartlyNamedLock } from '../../diagnosis/evidence/lock-names.ts';
+import { slowFailoverWarning } from '../../diagnosis/remedies/durations.ts';
+import { isUndated } from '../../diagnosis/evidence/timing.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { createTextStyler, type TextStyle } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
@@ -13,13 +14,13 @@ const linesMax = 8;
 const paragraphsMax = 25;
 
 /**
- * Formats incidents as paragraphs: first the failures, by their latest occurrence, then the voluntary handovers. Those in `stepped` get
+ * Formats incidents as paragraphs: first the failures, by their latest occurrence, then the voluntary handovers. Those in `withSteps` get
  * step-by-step advice.
  */
 export function formatIncidents(
   incidents: readonly LockLossIncident[],
   colour: boolean,
-  stepped: readonly LockLossIncident[] = [],
+  withSteps: readonly LockLossIncident[] = [],
 ): readonly string[] {
   const grouped = (keyOf: (each: LockLossIncident) => string): LockLossIncident[][] => [
     ...Map.groupBy(incidents, (each) => `${each.cause} ${keyOf(each)}`).values(),
@@ -33,7 +34,7 @@ export function formatIncidents(
   const groups = all.length <= paragraphsMax ? all : grouped(() => '');
   return groups
     .sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1))
-    .map((group) => paragraphOf(group, colour, new Set(stepped)));
+    .map((group) => paragraphOf(group, colour, new Set(withSteps)));
 }
 
 /** Formats the time of a loss to the second. Null if it comes from a log without timestamps. */
@@ -48,20 +49,20 @@ function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
   return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
 
-function summaryLines(remedy: LockLossIncident['remedy'], price = ''): readonly string[] {
+function summaryLines(remedy: LockLossIncident['remedy'], drawback = ''): readonly string[] {
   if (remedy?.summary == null) return [];
   return [
-    remedy.durations === null ? `Remedy: ${remedy.summary}` : `To survive it: ${remedy.summary}${price}`,
+    remedy.durations === null ? `Remedy: ${remedy.summary}` : `To survive it: ${remedy.summary}${drawback}`,
   ];
 }
 
-/** The remedy of a group of incidents: step by step for those in `stepped` or, if there are none, one line for the latest. */
+/** The remedy of a group of incidents: step by step for those in `withSteps` or, if there are none, one line for the latest. */
 function remedyLines(
   group: readonly LockLossIncident[],
-  stepped: ReadonlySet<LockLossIncident>,
+  withSteps: ReadonlySet<LockLossIncident>,
 ): readonly string[] {
-  const shown = group.filter((each) => stepped.has(each));
-  if (shown.length === 0) return summaryLines(group.at(-1)?.remedy ?? null, ` ${slowFailoverWarning}`);
+  const shown = group.filter((each) => withSteps.has(each));
+  if (shown.length === 0) return summaryLines(group.at(-1)?.remedy ?? null, ` ${slowFailoverWarning()}`);
   const hasOneLock = group.every(({ lock }) => lock === group[0]?.lock);
   return shown.flatMap(({ lock, remedy }) => [
     ...(hasOneLock ? [] : [`For ${describePartlyNamedLock(lock)}:`]),
@@ -77,18 +78,19 @@ function remedyLines(
 function paragraphOf(
   group: readonly LockLossIncident[],
   colour: boolean,
-  stepped: ReadonlySet<LockLossIncident>,
+  withSteps: ReadonlySet<LockLossIncident>,
 ): string {
   const last = group.at(-1);
   if (last === undefined) return '';
   const { cause } = last;
-  const style: TextStyle =
-    cause === 'Released' ? 'green' : group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
+  const faultStyle = group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
+  const style: TextStyle = cause === 'Released' ? 'green' : faultStyle;
   const count =
     group.length === 1 ? '' : ` (${group.length} ${cause === 'Released' ? 'handovers' : 'incidents'})`;
   const locks = new Set(group.map(({ lock }) => lock));
   const isOneGroup = group.every((each) => each.group === last.group);
-  const subject = isOneGroup ? last.group : locks.size === 1 ? last.lock : `${locks.size} locks`;
+  const namedLocks = locks.size === 1 ? last.lock : `${locks.size} locks`;
+  const subject = isOneGroup ? last.group : namedLocks;
   const lineOf = (each: LockLossIncident): string => {
     const parts = [
       each.lock === subject ? null : describePartlyNamedLock(each.lock),
@@ -104,14 +106,11 @@ function paragraphOf(
           ...(group.length === 1 ? [] : ['The last one:']),
           ...last.evidence.map((each) => `- ${each}`),
           adviceLine(last),
-          ...remedyLines(group, stepped),
+          ...remedyLines(group, withSteps),
         ];
+  const leftOut = `${group.length - linesMax} earlier ones${since === null ? '' : ` since ${since}`} are left out: -o json`;
   const lines = [
-    ...(group.length > linesMax
-      ? [
-          `${group.length - linesMax} earlier ones${since === null ? '' : ` since ${since}`} are left out: -o json`,
-        ]
-      : []),
+    ...(group.length > linesMax ? [leftOut] : []),
     ...group
       .slice(-linesMax)
       .map(lineOf)
@@ -131,7 +130,7 @@ export function lostLeadersSection(
   const paragraphs = formatIncidents(incidents, colour);
   const more =
     paragraphs.length > linesMax
-      ? ` The latest ${linesMax} causes follow; \`lockwarden diagnose\` shows all.`
+      ? ` The latest ${linesMax} causes follow; ${inlineStep`lockwarden diagnose`} shows all.`
       : '';
   return [`Leaders were lost: ${describeLossCounts(incidents)}.${more}`, ...paragraphs.slice(-linesMax)];
 }

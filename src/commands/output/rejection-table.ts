@@ -1,11 +1,13 @@
 /** Formats logged rejections as a table, JSON, YAML or CSV. */
-import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
+import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
+import { stringify } from 'csv-stringify/sync';
 import { formatStreamItem } from '../../text/print/data.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { durationCell, emptyCell } from '../../text/print/cells.ts';
 import { Table, type Column, type TableOptions } from '../../text/print/table.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { describeOutcome, outcomeColors, describeWriter } from '../../inspect/logs/rejections.ts';
+import { padToWidth } from '../../text/print/width.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler, type TextStyle } from '../../text/print/terminal.ts';
 
@@ -19,16 +21,21 @@ export interface TableLayout {
 
 type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) => string, width: number];
 
-/** The default columns. Each number is the column's fixed width with `--follow`. */
+// Each number is the column's fixed width with `--follow`.
+const time: SizedColumn = ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20];
+const holder: SizedColumn = ['HOLDER', ({ record }) => record.holder ?? emptyCell, 24];
+const wouldBeHolder: SizedColumn = ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? emptyCell, 24];
+const count: SizedColumn = ['COUNT', ({ record }) => String(record.count), 5];
+
 const table: readonly SizedColumn[] = [
-  ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20],
+  time,
   ['LOCK', ({ record }) => loggedLockName(record), 22],
-  ['HOLDER', ({ record }) => record.holder ?? emptyCell, 24],
-  ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? emptyCell, 24],
+  holder,
+  wouldBeHolder,
   ['WHO', ({ record }) => describeWriter(record), 16],
   ['REASON', ({ record }) => record.reason, 19],
   ['OUTCOME', describeOutcome, 8],
-  ['COUNT', ({ record }) => String(record.count), 5],
+  count,
 ];
 
 const wide: readonly SizedColumn[] = [
@@ -44,7 +51,7 @@ const wide: readonly SizedColumn[] = [
 ];
 
 /** The default columns without those of the holders, because the pod that sent the write matters most. */
-const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
+const narrow = table.filter((each) => each !== holder && each !== wouldBeHolder);
 
 export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
   return csvHeader + rejections.map(csvRow).join('');
@@ -63,7 +70,7 @@ export function rejectionTable(rows: readonly LoggedViolation[], { colour, width
     print(columns, {})
       .split('\n')
       .every((line) => line.length <= width);
-  const columns = [table, table.filter(([title]) => title !== 'HOLDER'), narrow].find(fits) ?? tight(rows);
+  const columns = [table, table.filter((each) => each !== holder), narrow].find(fits) ?? tight(rows);
   return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
 }
 
@@ -74,9 +81,9 @@ export function rejectionTable(rows: readonly LoggedViolation[], { colour, width
 function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   const days = new Set(rows.map(({ atMs }) => formatRfc3339Seconds(atMs).slice(0, 'YYYY-MM-DD'.length)));
   const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
-  const time: SizedColumn = ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs).slice(from), 0];
+  const shortTime: SizedColumn = ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs).slice(from), 0];
   const hasRepeats = rows.some(({ record }) => record.count > 1);
-  return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
+  return [shortTime, ...narrow.filter((each) => each !== time && (hasRepeats || each !== count))];
 }
 
 /** Formats the header and the rows for `--follow`. The columns have fixed widths, because the header is printed before any row is known. */
@@ -92,7 +99,7 @@ export function followPrinter(
   const titles = columns.map(([title, , width]) => title.padEnd(width));
   const row = (rejection: LoggedViolation): string => {
     const cells = columns.map(([, cell, width]) => {
-      const text = printable(cell(rejection)).padEnd(width);
+      const text = padToWidth(printable(cell(rejection)), width);
       return cell === describeOutcome ? paint(colourOfOutcome(rejection), text) : text;
     });
     return `${cells.join('  ').trimEnd()}\n`;
@@ -120,16 +127,17 @@ const csvHeader =
 const csvKeys = csvHeader.trimEnd().split(',');
 
 function csvRow({ record }: Pick<LoggedViolation, 'record'>): string {
-  return `${csvKeys.map((key) => csvCell(record[key])).join(',')}\r\n`;
+  const cast = { string: withoutFormula, boolean: String };
+  const cells = csvKeys
+    .map((key) => record[key])
+    .map((cell) => (Array.isArray(cell) ? cell.join(' ') : cell));
+  return stringify([cells], { cast, quoted_string: true, record_delimiter: 'windows' });
 }
 
 /**
- * Formats a value as a CSV cell. Text that a spreadsheet would run as a formula, such as `=…`, gets a leading apostrophe.
+ * Puts an apostrophe before text that a spreadsheet would run as a formula. csv-stringify's own option misses one after a space or a quote.
  * SOURCE: https://owasp.org/www-community/attacks/CSV_Injection
  */
-function csvCell(value: unknown): string {
-  const text = Array.isArray(value) ? value.join(' ') : value;
-  if (typeof text !== 'string') return text === null ? '' : JSON.stringify(text);
-  const safe = /^[\s'"]*[=+\-@|%＝＋－＠]/.test(text) ? `'${text}` : text;
-  return `"${safe.replaceAll('"', '""')}"`;
+function withoutFormula(text: string): string {
+  return /^[\s'"]*[=+\-@|%＝＋－＠]/.test(text) ? `'${text}` : text;
 }

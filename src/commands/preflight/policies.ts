@@ -51,7 +51,7 @@ function testOf({ metadata, spec }: Policy): object {
         action: 'takeOver',
         expect: { [early.toLowerCase()]: 'PrematureTakeover' },
       },
-      // The actor must not hold the lock.
+      // This takeover comes from whoever does not hold the lock after the early one.
       { at: '30s', actor: isRejected ? 'rival' : 'leader', action: 'takeOver', expect: 'allow' },
     ],
   };

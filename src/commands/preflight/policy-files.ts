@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { usageError } from '../../runtime/errors.ts';
+import { shellStep } from '../../text/print/advice.ts';
 import type { PreflightReport } from './preflight-report.ts';
 import { policyFileName, recommendedPolicies } from './policies.ts';
 
@@ -41,6 +42,6 @@ ${lines.filter((line) => line !== false).join('\n')}
 Read them. Then test and apply them:
 
   lockwarden test ${folder}
-  kubectl apply -f ${join(folder, policyFileName)}
+  ${shellStep`kubectl apply -f ${join(folder, policyFileName)}`}
 `;
 }

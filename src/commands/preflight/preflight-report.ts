@@ -1,15 +1,16 @@
 /** Builds the report of `lockwarden preflight`: the results for each lock, and how to install lockwarden. Pure. */
-import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
+import type { LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { isKindExcluded, preflightLockOf, type PreflightLock } from './lock-report.ts';
 import { compareLocksByName } from '../../inspect/locks/lock-store.ts';
 import { suggestExceptions, suggestStrictPolicies } from './suggested-policies.ts';
 import { countWarnings } from '../../inspect/locks/verdicts.ts';
-import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 import { leasesOnlyReason } from '../../policy/leases-only.ts';
+import { realPoliciesIn } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 
 /**
  * What was observed: a watch or an audit log. `from` and `to` are the log's first and last write in Unix milliseconds, or null if it has
@@ -67,7 +68,7 @@ const requesterUnknown =
 
 const auditOnly = 'Install it audit-only first (docs/install.md)';
 
-type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
+type VerdictAndAdvice = Pick<Conclusion, 'verdict' | 'advice'>;
 
 export function preflightReport(
   history: PastWriteChecker,
@@ -92,8 +93,8 @@ export function preflightReport(
   };
 }
 
-export const adviceIfInstalled =
-  'lockwarden is already installed, so `lockwarden review --cluster` shows what it has checked.';
+export const adviceIfInstalled = (): string =>
+  `lockwarden is already installed, so ${inlineStep`lockwarden review --cluster`} shows what it has checked.`;
 
 /**
  * Adapts the report's advice, so that no output advises an installation if lockwarden runs already. `isInstalled` is null if that could not
@@ -101,7 +102,7 @@ export const adviceIfInstalled =
  */
 export function withInstallation(report: PreflightReport, isInstalled: boolean | null): PreflightReport {
   const { conclusion } = report;
-  const advice = isInstalled ? adviceIfInstalled : conclusion.advice;
+  const advice = isInstalled ? adviceIfInstalled() : conclusion.advice;
   const next =
     isInstalled === null ? `Unless lockwarden is installed already: ${uncapitalised(advice)}` : advice;
   return { ...report, conclusion: { ...conclusion, advice, sentence: `${conclusion.verdict} ${next}` } };
@@ -117,7 +118,10 @@ function dependsOnRequester(settings: Settings | undefined): boolean {
 }
 
 function deniedFirst(a: PreflightLock, b: PreflightLock): number {
-  const rank = ({ guarded, denied }: PreflightLock): number => (denied > 0 ? 0 : guarded ? 1 : 2);
+  const rank = ({ guarded, denied }: PreflightLock): number => {
+    if (denied > 0) return 0;
+    return guarded ? 1 : 2;
+  };
   return rank(a) - rank(b) || compareLocksByName(a, b);
 }
 
@@ -125,7 +129,7 @@ function conclusionOf(locks: readonly PreflightLock[], source: PreflightDataSour
   const guarded = locks.filter((lock) => lock.guarded);
   const holderChanges = total(guarded, 'holderChanges');
   const changes = countWithNoun(holderChanges, 'change of holder', 'changes of holder');
-  const caution = guarded.length === 0 ? nothingJudged(locks, source) : whyAuditOnly(guarded, source);
+  const caution = guarded.length === 0 ? whyNothingIsChecked(locks, source) : whyAuditOnly(guarded, source);
   const { verdict, advice } = caution ?? {
     verdict: `lockwarden would deny nothing that was seen, ${changes} included.`,
     advice: 'Install it with the defaults (docs/install.md).',
@@ -142,12 +146,12 @@ function conclusionOf(locks: readonly PreflightLock[], source: PreflightDataSour
   };
 }
 
-function nothingJudged(locks: readonly PreflightLock[], source: PreflightDataSource): Finding {
+function whyNothingIsChecked(locks: readonly PreflightLock[], source: PreflightDataSource): VerdictAndAdvice {
   const place = source.namespace === null ? 'in the cluster' : `in the namespace ${source.namespace}`;
   if (locks.some(isKindExcluded))
     return {
       verdict: `Nothing that was seen ${place} would be checked: ${leasesOnlyReason}, and no Lease there is covered.`,
-      advice: adviceIfInstalled,
+      advice: adviceIfInstalled(),
     };
   if (locks.length > 0)
     return {
@@ -166,12 +170,12 @@ function nothingJudged(locks: readonly PreflightLock[], source: PreflightDataSou
     };
   return {
     verdict: `Nothing was seen: there are no locks ${place}, neither Leases nor ConfigMaps or Endpoints with a leader’s annotation.`,
-    advice: 'Look where elections run: `lockwarden locks -A` shows that.',
+    advice: `Look where elections run: ${inlineStep`lockwarden locks -A`} shows that.`,
   };
 }
 
 /** Why lockwarden should start audit-only. Null if the observed writes show that the defaults fit. */
-function whyAuditOnly(locks: readonly PreflightLock[], source: PreflightDataSource): Finding | null {
+function whyAuditOnly(locks: readonly PreflightLock[], source: PreflightDataSource): VerdictAndAdvice | null {
   const denied = locks.filter((lock) => lock.denied > 0);
   if (denied.length > 0)
     return {

@@ -8,13 +8,13 @@ import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { formatData, type DataFormat } from '../../text/print/data.ts';
-import { supportsColour, terminalWidth } from '../../text/print/terminal.ts';
+import { terminalLook } from '../../text/print/terminal.ts';
 import type { PastWriteCheckerOptions } from '../../inspect/past-writes/past-write-checker.ts';
-import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { unreadDataLines } from '../../inspect/cluster/limits.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
+import { unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
 import { preflightFromLogs } from './read-logs.ts';
 import { preflightFromWatch } from './watch-cluster.ts';
-import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
 import { ProgressLine } from '../cli/progress.ts';
 import { printAuditCaveats, auditSourceWithWarning } from '../output/audit-logs.ts';
 import { requireNewFolder, writePolicyFiles } from './policy-files.ts';
@@ -41,10 +41,7 @@ type Namespaces = Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>;
  *
  * @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched
  */
-export async function runPreflightCommand(
-  options: PreflightOptions,
-  io: CommandIo = processIo(),
-): Promise<number> {
+export async function runPreflightCommand(options: PreflightOptions, io: CommandIo): Promise<number> {
   const { output, auditLog } = options;
   if (output === 'policies') requireNewFolder();
   const namespace =
@@ -61,11 +58,7 @@ export async function runPreflightCommand(
     for (const line of report.withoutPolicy) io.stderr.write(`lockwarden: ${line}\n`);
   } else if (isData(output)) io.stdout.write(formatData(report, output));
   else {
-    const layout = {
-      wide: output === 'wide',
-      colour: supportsColour(io.stdout, io.env),
-      width: terminalWidth(io.stdout),
-    };
+    const layout = { ...terminalLook(io.stdout, io.env), wide: output === 'wide' };
     io.stdout.write(renderPreflightReport(report, layout));
   }
   return report.conclusion.denied === 0 ? 0 : exitCodeForFindings;

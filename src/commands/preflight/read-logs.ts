@@ -11,6 +11,7 @@ import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts'
 import { preflightReport, withInstallation, type PreflightReport } from './preflight-report.ts';
 import { inputFileName } from '../../text/input/files.ts';
 import { PolicyStore } from '../../policy/store.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 
 const caveatOfLogs =
@@ -52,5 +53,7 @@ export async function preflightFromLogs(
 
 function caveatsOfDryRuns({ counts: { dryRuns } }: PastWriteChecker): readonly string[] {
   const some = countWithNoun(dryRuns, 'checked write was a dry run', 'checked writes were dry runs');
-  return dryRuns === 0 ? [] : [`${some}, which count like others here: \`lockwarden replay\` marks them`];
+  return dryRuns === 0
+    ? []
+    : [`${some}, which count like others here: ${inlineStep`lockwarden replay`} marks them`];
 }

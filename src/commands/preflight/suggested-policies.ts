@@ -14,6 +14,7 @@ import {
   camelExplanation,
   camelTakeoverBy,
   describeLeftOut,
+  leftOutWritersOf,
   exemptionsToKeep,
   formatPolicyAsYaml,
 } from '../../inspect/locks/exception.ts';
@@ -48,7 +49,9 @@ export function suggestExceptions(
   );
   return {
     suggestedPolicies: policiesFor(suggestions, store, 'preflight'),
-    withoutPolicy: proposals.flatMap(({ lock, leftOut }) => describeLeftOut(describeLock(lock), leftOut)),
+    withoutPolicy: proposals
+      .flatMap(({ lock, leftOut }) => leftOutWritersOf(describeLock(lock), leftOut))
+      .map(describeLeftOut),
   };
 }
 
@@ -90,9 +93,11 @@ function unlessOverridden(
   const { lock, settings, comments } = proposal;
   const { tolerance, ...others } = settings ?? {};
   if (tolerance === undefined) return proposal;
-  const spec = specOf([lock.name], { lock, comments, settings: { tolerance } });
-  const parsed = parsePolicy({ ref: refOf('suggested-by-preflight', lock), generation: 1, spec });
-  const effective = parsed.ok ? history.options.store.resolverWith(parsed.policy)(lock) : null;
+  const { store } = history.options;
+  const ref = refOf('suggested-by-preflight', lock, store);
+  const spec = specOf(ref, [lock.name], { lock, comments, settings: { tolerance } });
+  const parsed = parsePolicy({ ref, generation: 1, spec });
+  const effective = parsed.ok ? store.resolverWith(parsed.policy)(lock) : null;
   if (effective === null || effective.settings.toleranceMs >= (parseDurationMs(tolerance) ?? 0))
     return proposal;
   const why = `${effective.sources.get('tolerance')} would override it; if it is honest, allow a \`tolerance\` of ${tolerance} there`;
@@ -143,7 +148,7 @@ function suitsStrict(lock: PreflightLock): boolean {
 /** Formats the suggestions as YAML. Locks of one namespace and kind that need the same settings share a policy. */
 function policiesFor(suggestions: readonly Suggestion[], store: PolicyStore, prefix: string): string {
   const groups = Map.groupBy(suggestions, ({ lock, comments, settings }) =>
-    JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), comments, settings]),
+    JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock, store), comments, settings]),
   );
   const documents = new Map<string, string>();
   for (const group of groups.values()) {
@@ -152,35 +157,31 @@ function policiesFor(suggestions: readonly Suggestion[], store: PolicyStore, pre
       const lockNames = group.slice(index, index + namesMax).map(({ lock }) => lock.name);
       // Replacing an existing policy would change the locks that it names.
       const isTaken = (name: string): boolean =>
-        documents.has(name) || store.get(refOf(name, first.lock)) !== undefined;
+        documents.has(name) || store.get(refOf(name, first.lock, store)) !== undefined;
       let name = `${prefix}-${first.lock.namespace}`;
       for (let suffix = 2; isTaken(name); suffix += 1) name = `${prefix}-${first.lock.namespace}-${suffix}`;
-      documents.set(name, documentOf(name, lockNames.sort(), first));
+      documents.set(name, documentOf(refOf(name, first.lock, store), lockNames.sort(), first));
     }
   }
   return [...documents.values()].join('---\n');
 }
 
 /** Whether the suggestion must be a LockPolicy, because one that already covers the lock would override a ClusterLockPolicy. */
-function needsLockPolicy({ policies }: PreflightLock): boolean {
-  return policies.some((policy) => policy.startsWith('lockpolicy/'));
+function needsLockPolicy(lock: PreflightLock, store: PolicyStore): boolean {
+  return store.effectiveFor(lock)?.policies.some(({ kind }) => kind === 'LockPolicy') === true;
 }
 
-function refOf(name: string, lock: PreflightLock): PolicyRef {
-  return needsLockPolicy(lock)
+function refOf(name: string, lock: PreflightLock, store: PolicyStore): PolicyRef {
+  return needsLockPolicy(lock, store)
     ? { kind: 'LockPolicy', namespace: lock.namespace, name }
     : { kind: 'ClusterLockPolicy', namespace: '', name };
 }
 
-function specOf(names: string[], { lock, settings }: Suggestion): ClusterLockPolicySpec {
-  const namespaces = needsLockPolicy(lock) ? {} : { namespaces: [lock.namespace] };
+function specOf(ref: PolicyRef, names: string[], { lock, settings }: Suggestion): ClusterLockPolicySpec {
+  const namespaces = ref.kind === 'LockPolicy' ? {} : { namespaces: [lock.namespace] };
   return { match: { kinds: [lock.kind], ...namespaces, names }, ...settings };
 }
 
-function documentOf(name: string, names: string[], first: Suggestion): string {
-  return formatPolicyAsYaml({
-    ref: refOf(name, first.lock),
-    spec: specOf(names, first),
-    comments: first.comments,
-  });
+function documentOf(ref: PolicyRef, names: string[], first: Suggestion): string {
+  return formatPolicyAsYaml({ ref, spec: specOf(ref, names, first), comments: first.comments });
 }

@@ -1,6 +1,7 @@
 /** Formats the report of `lockwarden preflight` as text. */
 import { describeLock } from '../../core/lock.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
+import { quotedStepNote } from '../../text/print/advice.ts';
 import {
   cellLengthMax,
   clockOffsetCell,
@@ -9,7 +10,7 @@ import {
   emptyCell,
 } from '../../text/print/cells.ts';
 import { Table, type Column } from '../../text/print/table.ts';
-import { createTextStyler, type TextStyler } from '../../text/print/terminal.ts';
+import { createTextStyler, type TextStyler, type TerminalLook } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
 import { isKindExcluded, type PreflightLock } from './lock-report.ts';
@@ -27,28 +28,33 @@ import {
 } from '../output/report-text.ts';
 import { leasesOnlyReason } from '../../policy/leases-only.ts';
 
-interface PreflightTableLayout {
+interface PreflightTableLayout extends TerminalLook {
   /** Whether to show more columns, and the excluded locks too. */
   readonly wide: boolean;
-  readonly colour: boolean;
-  readonly width: number;
 }
+
+/** LIMIT: more rows of locks that are fine would bury the others, so they are only counted. */
+const fineRowsMax = 5;
 
 export function renderPreflightReport(report: Report, { wide, colour, width }: PreflightTableLayout): string {
   const paint = createTextStyler(colour);
   const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
   const isShown = (lock: PreflightLock): boolean =>
     wide || lock.guarded || lock.findings.length > 0 || (isKindExcluded(lock) && lock.holder !== null);
+  const fine = wide ? [] : locks.filter(isFine);
+  const folded = new Set(fine.length > fineRowsMax ? fine : []);
   const table = wide
     ? new Table([...columnsWith((holder) => holder), ...wideColumns])
     : new Table(columnsWith(shortenHolder), {
         fit: { width, shorten: ['HOLDER'], omit: ['CHANGES', 'LEASE', 'CLIENT', 'HOLDER'] },
       });
   const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
+  const offences = locks.flatMap((lock) => (lock.guarded ? offenceLines(lock, paint) : []));
   return joinParagraphs([
     summary(report, paint),
-    table.print(locks.filter(isShown)),
-    locks.flatMap((lock) => (lock.guarded ? offenceLines(lock, paint) : [])).join('\n'),
+    table.print(locks.filter((lock) => isShown(lock) && !folded.has(lock))),
+    folded.size === 0 ? '' : `${folded.size} locks are fine (-o wide lists them).`,
+    [...offences, ...(offences.length === 0 ? [] : quotedStepNote())].join('\n'),
     formatLockFindings(risks, paint).join('\n'),
     locks.some(isKindExcluded) ? `ConfigMap and Endpoints locks are not checked: ${leasesOnlyReason}.` : '',
     excludedLocksLine(locks.filter((lock) => !isShown(lock))),
@@ -66,7 +72,7 @@ export function renderPreflightReport(report: Report, { wide, colour, width }: P
 export type Report = PreflightReport & Partial<Pick<PreflightWatchReport, 'isInstalled'>>;
 
 function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): string {
-  if (advice === adviceIfInstalled) return `Next: ${advice}`;
+  if (advice === adviceIfInstalled()) return `Next: ${advice}`;
   const hasPolicies = locks.some(({ guarded }) => guarded);
   const policies = hasPolicies ? '`-o policies` writes the recommended policies and their tests.\n' : '';
   return `${policies}Next${isInstalled === null ? ', unless lockwarden is installed already' : ''}: ${uncapitalised(advice)}`;
@@ -103,7 +109,7 @@ const columnsWith = (cellOf: typeof shortenHolder): readonly Column<PreflightLoc
   ['CLIENT', ({ client }) => clientCell(client)],
   ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
   ['CHANGES', ({ holderChanges }) => String(holderChanges)],
-  ['VERDICT', verdict],
+  ['VERDICT', verdictCell],
 ];
 
 const wideColumns: readonly Column<PreflightLock>[] = [
@@ -118,24 +124,23 @@ const wideColumns: readonly Column<PreflightLock>[] = [
   ['AGENTS', ({ agents }) => (agents.length === 0 ? emptyCell : agents.join(','))],
 ];
 
-function verdict({
-  guarded,
-  mayBeExcluded,
-  denied,
-  nextTakeoverDenied,
-  needsPolicy,
-  offences,
-  findings,
-}: PreflightLock): string {
+function isFine(lock: PreflightLock): boolean {
+  const { guarded, mayBeExcluded, denied, nextTakeoverDenied, needsPolicy, offences, findings } = lock;
+  const problems = denied + countWarnings(offences) + findings.length;
+  return guarded && !mayBeExcluded && !nextTakeoverDenied && !needsPolicy && problems === 0;
+}
+
+function verdictCell(lock: PreflightLock): string {
+  const { guarded, mayBeExcluded, denied, nextTakeoverDenied, needsPolicy, offences, findings } = lock;
   const risks = findings.map(({ code }) => code).join(',');
   if (!guarded) return risks || 'not checked';
   if (denied > 0) return `${denied} would be denied`;
   if (nextTakeoverDenied) return 'next takeover denied';
   if (needsPolicy) return 'needs a policy';
   const warnings = countWarnings(offences);
-  return warnings === 0
-    ? risks || (mayBeExcluded ? 'may not be checked' : 'fine')
-    : `${warnings} with a warning`;
+  if (warnings > 0) return `${warnings} with a warning`;
+  if (risks !== '') return risks;
+  return mayBeExcluded ? 'may not be checked' : 'fine';
 }
 
 function offenceLines(lock: PreflightLock, paint: TextStyler): readonly string[] {

@@ -1,24 +1,26 @@
 /** Watches a cluster's locks, so that `lockwarden preflight` can say which writes would be rejected. It writes nothing. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { monotonicMs } from '../../core/time/time.ts';
-import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
-import { gapsPerAnalysis } from '../../features/diagnosis/renewal-series.ts';
+import { mayBeElectionLock } from '../../diagnosis/evidence/elections.ts';
+import { gapsPerAnalysis } from '../../diagnosis/warnings/renewal-series.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { checkerCaveats } from '../../inspect/past-writes/caveats.ts';
 import { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { electionRiskFindings } from '../../inspect/locks/lock-findings.ts';
 import { preflightReport, withInstallation, type PreflightReport } from './preflight-report.ts';
-import { describeUnreadData, type UnreadData } from '../../inspect/cluster/limits.ts';
-import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
-import { LockStoreWatches } from '../../inspect/cluster/lock-watches.ts';
-import { policiesUnreadMessage, loadPolicies, requirePolicies } from '../../inspect/cluster/policies.ts';
-import { nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
-import { ClusterReader } from '../../inspect/cluster/reading.ts';
-import { diagnoseBriefly } from '../../inspect/cluster/rows/brief-diagnosis.ts';
-import { readElectionRisks } from '../../inspect/cluster/rows/hazards.ts';
-import { readIsRegistered } from '../../inspect/cluster/rows/read-findings.ts';
+import { describeUnreadData, type UnreadData } from '../../inspect/cluster/snapshot/limits.ts';
+import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
+import { LockStoreWatches } from '../../inspect/cluster/reading/lock-watches.ts';
+import { loadPolicies, requirePolicies } from '../../inspect/cluster/reading/policies.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import { diagnoseBriefly } from '../../inspect/cluster/reading/findings/brief-diagnosis.ts';
+import { readElectionRisks } from '../../inspect/cluster/reading/findings/hazards.ts';
+import { readIsRegistered } from '../../inspect/cluster/reading/findings/read-findings.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
+import { policiesUnreadMessage } from '../../inspect/cluster/snapshot/loaded-policies.ts';
+import { nullOnKubeError } from '../../kube-client/errors.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was rejected, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
@@ -67,7 +69,7 @@ export async function preflightFromWatch(
   await loader.findPods(reading);
   const { incidents, abandoned, evidence } = await diagnoseBriefly(reading, loader, watchedMs);
   const { hazards } = await readElectionRisks(reading, loader, policies, evidence);
-  for (const sentence of tooShort(history)) reading.note(sentence);
+  for (const sentence of shortWatchCaveats(history)) reading.note(sentence);
   const mayBeExcluded = (lock: LockRef): boolean =>
     policies.mayBeLeasesOnly === true && lock.kind !== 'Lease' && store.effectiveFor(lock) !== null;
   if ([...history.locks.all()].some(({ lock }) => mayBeExcluded(lock))) reading.note(kindsUnknown);
@@ -97,7 +99,7 @@ export async function preflightFromWatch(
   return { report: { ...withInstallation(report, isInstalled), locks, incidents, isInstalled }, limits };
 }
 
-function tooShort({ locks, options }: PastWriteChecker): readonly string[] {
+function shortWatchCaveats({ locks, options }: PastWriteChecker): readonly string[] {
   const { length } = [...locks.all()].filter(
     ({ lock, record, renewals }) =>
       record?.holder != null &&

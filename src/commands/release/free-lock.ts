@@ -2,7 +2,13 @@
  * Frees a lock by hand, or ends the reservation of a deleted lock's name for its last holder. Without --force, it does neither while the
  * holder may still be working.
  */
-import { isKubeError, KubeError } from '../../kube-client/errors.ts';
+import {
+  isKubeError,
+  KubeError,
+  isWriteRace,
+  nullOnKubeError,
+  resultOrKubeError,
+} from '../../kube-client/errors.ts';
 import type { LockObject } from '../../kube-client/lock-resources.ts';
 import type { ObjectResponse } from '../../kube-client/requests.ts';
 import { releasersGroup } from '../../core/holder/identity.ts';
@@ -11,7 +17,7 @@ import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { javaClientWarning, isOfJavaClient, mayBeOfJavaClient } from '../../core/names/java-client.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';
+import { fetchLock, type FetchedLock } from '../../inspect/cluster/reading/one-lock.ts';
 import { holderStatusOf, whyRaceStopsRelease, whyForceIsNeeded, type HolderStatus } from './holding.ts';
 import { pollForNextHolder } from './next-holder.ts';
 import { stepInsteadOfRelease } from './other-step.ts';
@@ -56,6 +62,7 @@ const attemptsMax = 5;
  * @throws KubeError, or LockwardenError if there is no such lock
  */
 export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<ReleaseOutcome> {
+  // The holder at the last attempt, whose write met a conflict. Null in the first attempt.
   let previous: HolderStatus | 'nobody' | null = null;
   for (let attempt = 1; ; attempt += 1) {
     const found = await fetchLock(task.scope, task.lock);
@@ -69,17 +76,17 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
         instead,
       };
     try {
-      if (holding === null) return await freeName(task, found, notify);
+      if (holding === null) return await freeUnheldLock(task, found, notify);
       const change = previous === null ? null : whyRaceStopsRelease(previous, holding, task.force);
       const obstacle = change ?? (task.force ? null : whyForceIsNeeded(holding));
-      const isRetaken = previous === 'nobody' || (previous ?? holding).holder !== holding.holder;
+      const isRetaken = previous !== null && (previous === 'nobody' || previous.holder !== holding.holder);
       if (obstacle !== null)
         return { outcome: 'Held', why: obstacle, was: holding, ...(isRetaken && { isRetaken }) };
-      const result = await store(task, shownLock(found, holding), holding, notify);
+      const result = await writeRelease(task, lockToRelease(found, holding), holding, notify);
       if (result.outcome === 'Released' && mayBeOfJavaClient(found.state)) notify(aboutSpring);
       return result;
     } catch (error) {
-      if (!isRace(error) || attempt === attemptsMax) throw error;
+      if (!isWriteRace(error) || attempt === attemptsMax) throw error;
       notify({ kind: 'note', text: 'somebody has written the lock meanwhile; looking again' });
     }
     previous = holding ?? 'nobody';
@@ -90,24 +97,31 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
  * Handles a lock that nobody holds. If somebody other than the holder has deleted or released it, lockwarden may still reserve it for that
  * holder, and --force ends the reservation.
  */
-async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify): Promise<ReleaseOutcome> {
+async function freeUnheldLock(
+  task: ReleaseRequest,
+  found: FetchedLock,
+  notify: Notify,
+): Promise<ReleaseOutcome> {
   const { state, tombstone } = found;
   const isUnreadable = state?.reading.kind === 'unreadable';
   const answers = isUnreadable ? [] : await answersToDryRun(task, found, notify);
   if (!answers.some(isAboutTombstone)) {
     // Some client may read a holder in an unreadable record, so its repair needs --force.
-    if (isUnreadable ? task.force : formOf(state) === 'unknown')
-      return store(task, shownLock(found, null), null, notify);
+    const isRepaired = isUnreadable ? task.force : formOf(state) === 'unknown';
+    if (isRepaired) return writeRelease(task, lockToRelease(found, null), null, notify);
     requireLock(found, task.lock);
     return { outcome: 'Free', why: null, was: null };
   }
   const was = tombstone && holderStatusOf({ ...found, state: withAcquireTime(tombstone.state, found) });
   const isOfJava = answers.includes(javaClientWarning);
-  if (task.force) return store(task, { ...shownLock(found, was), isOfJava }, was, notify);
+  if (task.force) return writeRelease(task, { ...lockToRelease(found, was), isOfJava }, was, notify);
   return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may still be running', was };
 }
 
-/** Adds the acquire time from the shared facts to a tombstone's state, which lacks it. That time tells a leader from a task. */
+/**
+ * Adds the acquire time from the replicas' shared facts to the state in a tombstone, their memory of a lease that was ended early. That
+ * time tells an election's leader from a task that uses the Lease as a mutex.
+ */
 function withAcquireTime(state: LockState, { memory }: FetchedLock): LockState {
   const record = lockRecordOf(state);
   if (record === null) return state;
@@ -126,14 +140,14 @@ async function answersToDryRun(
   notify: Notify,
 ): Promise<readonly string[]> {
   try {
-    const { warnings } = await writeReleasedLock({ ...task, dryRun: true }, shownLock(found, null));
+    const { warnings } = await writeReleasedLock({ ...task, dryRun: true }, lockToRelease(found, null));
     return warnings;
   } catch (error) {
-    if (!(error instanceof KubeError) || isRace(error)) throw error;
+    if (!(error instanceof KubeError) || isWriteRace(error)) throw error;
     const { message } = error;
     if (isRejection(error) && isAboutTombstone(message)) return [message];
     // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved.
-    if (isKubeError(error, 'not-found') || isKubeError(error, 'invalid')) return [];
+    if (isKubeError(error, 'not-found', 'invalid')) return [];
     if (found.tombstone !== null) throw error;
     notify({
       kind: 'note',
@@ -153,7 +167,7 @@ function requireLock({ state }: FetchedLock, lock: LockRef): void {
 }
 
 /** Writes the released lock and an Event. If the old holder may still run, it then watches briefly who acquires the lock. */
-async function store(
+async function writeRelease(
   task: ReleaseRequest,
   shown: LockToRelease,
   was: HolderStatus | null,
@@ -172,17 +186,14 @@ async function store(
     answer.warnings.some(isAboutTombstone) || was === null || whyForceIsNeeded(was) !== null;
   const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
   if (task.dryRun) return released;
-  // A failure is only a note, because the lock is already released.
-  await recordReleaseEvent(task, { ...shown, object: shown.object ?? answer.object }).catch(
-    (error: unknown) => {
-      if (!(error instanceof KubeError)) throw error;
-      notify({ kind: 'note', text: `no Event was recorded: ${error.message}` });
-    },
-  );
-  return mayComeBack ? { ...released, nextHolder: await pollForNextHolder(task) } : released;
+  // The lock is already released, so neither a failed Event nor a failed read fails the command.
+  const object = shown.object ?? answer.object;
+  const error = await resultOrKubeError(recordReleaseEvent(task, { ...shown, object }));
+  if (error instanceof KubeError) notify({ kind: 'note', text: `no Event was recorded: ${error.message}` });
+  return mayComeBack ? { ...released, nextHolder: await nullOnKubeError(pollForNextHolder(task)) } : released;
 }
 
-function shownLock({ object, state, now }: FetchedLock, holding: HolderStatus | null): LockToRelease {
+function lockToRelease({ object, state, now }: FetchedLock, holding: HolderStatus | null): LockToRelease {
   return {
     object,
     holder: holding?.holder ?? null,
@@ -191,14 +202,11 @@ function shownLock({ object, state, now }: FetchedLock, holding: HolderStatus | 
   };
 }
 
-function isRace(error: unknown): boolean {
-  return isKubeError(error, 'conflict') || isKubeError(error, 'already-exists');
-}
-
 function isRejection(error: unknown): error is KubeError {
   return isKubeError(error, 'forbidden') && error.message.includes('[lockwarden ');
 }
 
+/** Whether lockwarden's rejection or warning says that the lock's name is reserved for its last holder. */
 function isAboutTombstone(message: string): boolean {
   return /\[lockwarden \w+ PrematureRecreation, /.test(message);
 }

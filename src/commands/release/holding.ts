@@ -3,7 +3,7 @@ import type { PodRef } from '../../core/facts.ts';
 import { formOf } from '../../core/lock.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
-import { deletePodCommandLine } from '../../core/advice.ts';
+import { deletePodStep } from '../../core/step.ts';
 import { containsNodeName } from '../../core/holder/pod-names.ts';
 import { mayBeSharedIdentity, holderTermOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { mayBeTaskMutex } from '../../core/holder/running-election.ts';
@@ -11,8 +11,9 @@ import { readDurationlessLock } from '../../core/locks/durationless.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { leaseDisplayOf, type LockDisplayState } from '../../webhook/judge/lock-view.ts';
+import { formatStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
-import type { FetchedLock } from '../../inspect/cluster/one-lock.ts';
+import type { FetchedLock } from '../../inspect/cluster/reading/one-lock.ts';
 
 /** What is known about a lock's holder. Unknown or absent values are null. */
 export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
@@ -45,7 +46,7 @@ export function holderStatusOf(found: FetchedLock): HolderStatus | null {
     record.transitions !== 0 &&
     Math.abs(now.min - (record.acquireTime?.at ?? 0)) < newForMs;
   const advice = howToStop(found);
-  // Until its first renewal, a new leader with a long lease looks like a task. Only elections count their holders.
+  // Until its first renewal, a new leader with a long lease looks like a task that holds a mutex. But only elections count transitions.
   const mayLead = advice === waitForTask && isNew && record.transitions !== null;
   return {
     holder: record.holder,
@@ -75,17 +76,17 @@ export function advisesWaiting(advice: string): boolean {
  * or another may have carried on under the same identity.
  */
 function howToStop({ object, state, holderPod, holderProcess, holderReport }: FetchedLock): string {
-  // Pekko's record never shows its renewals.
+  // A durationless lock, such as Pekko's, is not taken for a task's mutex, because its record never shows renewals.
   const isTask = state !== null && mayBeTaskMutex(state) && readDurationlessLock('Lease', object) === null;
   if (isTask && holderProcess !== 'ended' && holderReport?.isLast !== true) return waitForTask;
   const holderTerm = state && holderTermOf(state);
   if (holderTerm === null || holderPod === null || holderReport == null) return stopUnknownHolder;
-  const { node = '', isLast, isDeleted } = holderReport;
+  const { node = '', isLast: isPodEnding, isDeleted } = holderReport;
   const mayRun = holderProcess === 'running' || holderProcess === 'abandoned';
   const isHolder =
     !mayBeSharedIdentity(holderReport, holderTerm) || containsNodeName(holderTerm.holder, node);
   if (!mayRun || !isHolder) return stopUnknownHolder;
-  if (!isLast) return `delete its pod: \`${deletePodCommandLine(holderPod)}\``;
+  if (!isPodEnding) return `delete its pod: \`${formatStep(deletePodStep(holderPod))}\``;
   const already = isDeleted ? 'gone' : 'terminating';
   return `see that its process ends on the node ${node}. Its pod is ${already} already, so if that node is unreachable, turn it off`;
 }

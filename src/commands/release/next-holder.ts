@@ -1,6 +1,5 @@
 /** Finds out who acquires a lock after `lockwarden release`. An old leader that hangs but still renews is often the first. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KubeError } from '../../kube-client/errors.ts';
 import { lockLocation } from '../../kube-client/lock-resources.ts';
 import { get } from '../../kube-client/requests.ts';
 import { storedRecordOf } from '../../core/locks/lock-object.ts';
@@ -10,20 +9,13 @@ import type { ReleaseRequest } from './write.ts';
 const reads = 12;
 const pauseMs = 250;
 
-/**
- * Polls the lock for three seconds, and returns its next holder. Null if there is none, or if a read fails: the release has succeeded all
- * the same.
- */
+/** Polls the lock for three seconds, and returns its next holder. Null if there is none. @throws KubeError */
 export async function pollForNextHolder({ scope, lock }: ReleaseRequest): Promise<string | null> {
-  try {
-    for (let read = 0; read < reads; read += 1) {
-      await sleep(pauseMs);
-      const object = await get(scope.client, lockLocation(lock));
-      const holder = (object && storedRecordOf(lock.kind, object))?.holder ?? '';
-      if (holder !== '') return holder;
-    }
-  } catch (error) {
-    if (!(error instanceof KubeError)) throw error;
+  for (let read = 0; read < reads; read += 1) {
+    await sleep(pauseMs);
+    const object = await get(scope.client, lockLocation(lock));
+    const holder = (object && storedRecordOf(lock.kind, object))?.holder ?? '';
+    if (holder !== '') return holder;
   }
   return null;
 }

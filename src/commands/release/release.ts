@@ -4,11 +4,12 @@ import { readOwnUserInfo } from '../../kube-client/own-user.ts';
 import { describeLock } from '../../core/lock.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { withKubeClient } from '../../inspect/cluster/connect.ts';
-import { rejecterOf } from '../../inspect/cluster/rejecter.ts';
+import { withKubeClient } from '../../inspect/cluster/reading/connect.ts';
+import { rejecterOf } from '../../inspect/cluster/checks/rejecter.ts';
+import { inlineStep, shellStep } from '../../text/print/advice.ts';
 import { formatData } from '../../text/print/data.ts';
 import { printable } from '../../text/print/text.ts';
-import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
 import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
 import { freeLock, type ReleaseNotice, type ReleaseOutcome } from './free-lock.ts';
 import { advisesWaiting, describeHolderStatus, stopUnknownHolder, waitForRenewal } from './holding.ts';
@@ -31,10 +32,7 @@ const warningMax = 2_048;
  *
  * @throws KubeError, or LockwardenError if there is no such lock
  */
-export async function runReleaseCommand(
-  options: ReleaseOptions,
-  io: CommandIo = processIo(),
-): Promise<number> {
+export async function runReleaseCommand(options: ReleaseOptions, io: CommandIo): Promise<number> {
   const { output, force, dryRun } = options;
   const reason = options.reason.trim();
   if (reason === '') throw usageError('--reason is empty: say why the lock is freed');
@@ -58,7 +56,7 @@ function explainFailure(error: unknown): never {
   const why = 'The lock fails closed, and lockwarden does not answer, so no candidate could take it either';
   throw new KubeError(
     error.kind,
-    `${error.message}. ${why}. For the next step, run: lockwarden status`,
+    `${error.message}. ${why}. For the next step, run: ${shellStep`lockwarden status`}`,
     error,
   );
 }
@@ -94,7 +92,7 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
   const isTask = advisesWaiting(stop);
   if (outcome === 'Held')
     return force || result.isRetaken
-      ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
+      ? `Next: ${inlineStep`lockwarden explain ${describeLock(lock)}`} shows its holder and its rules.`
       : stepWhileHeld(was, stop);
   if (isTakenBack(result))
     return `Next: it still runs, so another release would not help. ${isTask ? 'Instead' : 'To end its term'}, ${stop}.`;
@@ -106,8 +104,8 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
     return `${risk}Next: nothing was stored, so run this again without --dry-run.`;
   // Null if nobody was seen to take the lock, and undefined if it was not watched.
   if (result.nextHolder === null)
-    return `${risk}Next: nobody was seen to take it within three seconds, so check that a candidate runs. \`lockwarden locks -n ${lock.namespace} -w\` shows who takes it.`;
-  return `${risk}Next: any candidate may take it. \`lockwarden locks -n ${lock.namespace} -w\` shows who does.`;
+    return `${risk}Next: nobody was seen to take it within three seconds, so check that a candidate runs. ${inlineStep`lockwarden locks -n ${lock.namespace} -w`} shows who takes it.`;
+  return `${risk}Next: any candidate may take it. ${inlineStep`lockwarden locks -n ${lock.namespace} -w`} shows who does.`;
 }
 
 function stepWhileHeld(was: ReleaseOutcome['was'], stop: string): string {

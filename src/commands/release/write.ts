@@ -1,17 +1,11 @@
 /** Makes the writes of `lockwarden release`: the lock without a holder, and an Event. */
-import { randomBytes } from 'node:crypto';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
-import {
-  eventName,
-  buildEventObject,
-  eventCollectionFor,
-  type EventContent,
-} from '../../kube-client/event.ts';
+import type { EventContent } from '../../kube-client/event.ts';
 import { lockLocation, type LockObject } from '../../kube-client/lock-resources.ts';
 import type { AuthenticatedUser } from '../../kube-client/own-user.ts';
-import { create, sendObjectRequest, type ObjectResponse } from '../../kube-client/requests.ts';
+import { sendObjectRequest, type ObjectResponse } from '../../kube-client/requests.ts';
 import { releasersGroup } from '../../core/holder/identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { releaseFieldManager, releaseReasonAnnotation } from '../../core/locks/write.ts';
@@ -19,7 +13,8 @@ import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import { mergePatch } from '../../core/locks/merge-patch.ts';
 import { placeholderFor, releasePatch } from '../../core/locks/release.ts';
 import { printable } from '../../text/print/text.ts';
-import type { ReadScope } from '../../inspect/cluster/read.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { createEvent } from '../../kube-client/event-recorder.ts';
 
 export interface ReleaseRequest {
   readonly scope: ReadScope;
@@ -98,10 +93,5 @@ export async function recordReleaseEvent(
     action: 'Release',
     note: printable(`${user.name} freed it by hand: ${reason}${was}`, noteMax),
   };
-  const name = eventName(event, randomBytes(8).toString('hex'));
-  const body = buildEventObject(
-    { content: event, name, count: 1, firstMs: atMs, lastMs: atMs },
-    releaseFieldManager,
-  );
-  await create(scope.client, eventCollectionFor(event), body);
+  await createEvent(scope.client, event, atMs, releaseFieldManager);
 }

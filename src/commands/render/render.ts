@@ -1,16 +1,16 @@
 /** `lockwarden render`: prints the stand-in's ValidatingAdmissionPolicies, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { requireEmptyExport } from '../../text/input/looks-like.ts';
-import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { loadPoliciesFromFiles } from '../../features/lint/lint.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
+import { loadPoliciesFromFiles } from '../../inspect/policy-files/lint.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { standInObjects } from '../../features/stand-in/policies.ts';
 import { standInScopeOf } from '../../features/stand-in/scope-of-policies.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
-import { parseFlagChoice } from '../cli/choice.ts';
-import { readPolicies } from '../../inspect/cluster/policies.ts';
-import { processIo, type CommandIo } from '../cli/io.ts';
+import { readPolicies } from '../../inspect/cluster/reading/policies.ts';
+import type { CommandIo } from '../cli/io.ts';
 import { warnOfLintFindings } from '../cli/lint-warnings.ts';
 import { manifestFormatters } from '../output/object-printers.ts';
 import { readPolicyFiles } from '../cli/policy-files.ts';
@@ -23,7 +23,7 @@ export interface RenderCommandOptions extends KubeconfigFlags {
   readonly namespace: string;
   /** lockwarden's own ServiceAccount, which renews the heartbeat. */
   readonly serviceAccount: string;
-  readonly output: string;
+  readonly output: 'yaml' | 'json';
 }
 
 /**
@@ -31,11 +31,8 @@ export interface RenderCommandOptions extends KubeconfigFlags {
  *
  * @throws LockwardenError or KubeError for invalid or unreadable policies
  */
-export async function runRenderCommand(
-  given: RenderCommandOptions,
-  io: CommandIo = processIo(),
-): Promise<number> {
-  const print = manifestFormatters[parseFlagChoice('--output', given.output, ['yaml', 'json'])];
+export async function runRenderCommand(given: RenderCommandOptions, io: CommandIo): Promise<number> {
+  const print = manifestFormatters[given.output];
   const ownNamespace = await ownNamespaceOf(given, given.namespace);
   const options = { ...given, namespace: ownNamespace };
   const store = await (options.files.length > 0 ? storeOfFiles(options, io) : storeOfCluster(options));
@@ -55,7 +52,9 @@ async function storeOfFiles({ files, namespace }: RenderCommandOptions, io: Comm
   const [first] = errors;
   if (first !== undefined) {
     const { file, line, message, suggestion } = first;
-    throw usageError(`${file}:${line}: ${message}: ${suggestion}; \`lockwarden lint\` lists all errors`);
+    throw usageError(
+      `${file}:${line}: ${message}: ${suggestion}; ${inlineStep`lockwarden lint`} lists all errors`,
+    );
   }
   if ([...store.policies].length === 0) requireEmptyExport(read);
   warnOfLintFindings(read, namespace, io.stderr);

@@ -1,5 +1,5 @@
 /** Builds the report of `lockwarden replay`. Pure. */
-import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
+import type { LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
@@ -35,11 +35,11 @@ export interface ReplayReport {
 }
 
 export function replayReport(
-  history: PastWriteChecker,
+  checker: PastWriteChecker,
   files: readonly string[],
   read: AuditLogCounts,
 ): ReplayReport {
-  const { options, counts, notJudged, records, span } = history;
+  const { options, counts, notJudged, records, span } = checker;
   const withoutObjects = [...read.withoutObjects.values()].reduce((sum, count) => sum + count, 0);
   return {
     source: { files, lines: read.lines, from: instantOf(span.from), to: instantOf(span.to) },
@@ -50,7 +50,7 @@ export function replayReport(
     fenced: read.fenced,
     notJudged: { ...notJudged, withoutObjects, ...read.failed },
     left: read.skipped,
-    limits: auditLogCaveats(read, history),
+    limits: auditLogCaveats(read, checker),
     droppedRecords: records.dropped.records,
     records: records.list(),
   };

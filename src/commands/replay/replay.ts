@@ -3,24 +3,24 @@
  * writes nothing.
  */
 import { parseNamespace } from '../../webhook/replica/config.ts';
-import { enforcementActions } from '../../core/reasons.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { inputFileName } from '../../text/input/files.ts';
 import { requireEmptyExport } from '../../text/input/looks-like.ts';
-import { loadPoliciesFromFiles } from '../../features/lint/lint.ts';
+import { loadPoliciesFromFiles } from '../../inspect/policy-files/lint.ts';
 import type { LintRule } from '../../features/lint/finding.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { replayReport } from './replay-report.ts';
-import { parseFlagChoiceList } from '../cli/choice.ts';
-import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
 import { warnOfLintFindings } from '../cli/lint-warnings.ts';
 import { readPolicyFiles } from '../cli/policy-files.ts';
 import { checkAuditLogs, requireConclusiveLog } from '../../inspect/past-writes/check-logs.ts';
 import { printAuditCaveats, auditSourceWithWarning } from '../output/audit-logs.ts';
 import { formatAsLogLine, renderReplayReport } from './table.ts';
 import type { RejectionOutputFormat } from '../output/rejection-table.ts';
-import { supportsColour, terminalWidth } from '../../text/print/terminal.ts';
+import { inlineStep } from '../../text/print/advice.ts';
+import { terminalLook } from '../../text/print/terminal.ts';
+import { parseFailOn } from '../cli/fail-on.ts';
 
 export interface ReplayOptions {
   /** Audit logs; `-` is standard input. */
@@ -42,36 +42,25 @@ export interface ReplayOptions {
  *
  * @throws LockwardenError for logs and policies that cannot be used, and if `--fail-on` had no write to check
  */
-export async function runReplayCommand(options: ReplayOptions, io: CommandIo = processIo()): Promise<number> {
-  const failOn = parseFlagChoiceList(
-    '--fail-on',
-    options.failOn,
-    [...enforcementActions, 'any'],
-    enforcementActions,
-  );
+export async function runReplayCommand(options: ReplayOptions, io: CommandIo): Promise<number> {
+  const failOn = parseFailOn(options.failOn);
   const namespace = options.namespace === undefined ? null : parseNamespace(options.namespace);
   const ownNamespace = parseNamespace(options.lockwardenNamespace);
   if (options.files.includes('-') && options.policies.includes('-'))
     throw usageError('standard input cannot be both the log and the policies: give one of them as a file');
   const store = await loadPolicies(options.policies, ownNamespace, io);
-  const history = new PastWriteChecker({ store, ownNamespace, namespace, onlyViolations: true });
-  const { read, incidents } = await checkAuditLogs(auditSourceWithWarning(options.files, io), history);
-  if (failOn.length > 0) requireConclusiveLog(options.files, read, history);
-  const report = { ...replayReport(history, options.files.map(inputFileName), read), incidents };
+  const checker = new PastWriteChecker({ store, ownNamespace, namespace, onlyViolations: true });
+  const { read, incidents } = await checkAuditLogs(auditSourceWithWarning(options.files, io), checker);
+  if (failOn.length > 0) requireConclusiveLog(options.files, read, checker);
+  const report = { ...replayReport(checker, options.files.map(inputFileName), read), incidents };
   const { stdout, env } = io;
   if (options.records) stdout.write(report.records.map(formatAsLogLine).join(''));
-  else
-    stdout.write(
-      renderReplayReport(report, options.output, {
-        colour: supportsColour(stdout, env),
-        width: terminalWidth(stdout),
-      }),
-    );
+  else stdout.write(renderReplayReport(report, options.output, terminalLook(stdout, env)));
   const format = options.records ? 'records' : options.output;
-  // A report that a terminal has just shown says the same.
+  // A table has the caveats itself, so they are not repeated if a terminal has just shown it.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
-    printAuditCaveats(read, history, format, io);
-  return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
+    printAuditCaveats(read, checker, format, io);
+  return failOn.some((enforcement) => checker.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
 }
 
 async function loadPolicies(
@@ -84,7 +73,7 @@ async function loadPolicies(
   const faults = errors.filter(({ rule }) => impossibleInCluster.includes(rule));
   if (faults.length > 0) {
     const all = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
-    const advice = 'fix what `lockwarden lint` finds, or leave the file out';
+    const advice = `fix what ${inlineStep`lockwarden lint`} finds, or leave the file out`;
     throw usageError(`the policies cannot be used: ${all.join('; ')}: ${advice}`);
   }
   // Policy files with only Namespaces are accepted, because that is what a cluster without policies exports.

@@ -1,5 +1,6 @@
 /** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV. */
-import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
+import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
+import { inlineStep, shellStep } from '../../text/print/advice.ts';
 import { formatData } from '../../text/print/data.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { Table, type Column } from '../../text/print/table.ts';
@@ -18,7 +19,7 @@ import {
   rejectionsCsv,
   type RejectionOutputFormat,
 } from '../output/rejection-table.ts';
-import { createTextStyler } from '../../text/print/terminal.ts';
+import { createTextStyler, type TerminalLook } from '../../text/print/terminal.ts';
 import {
   caveatsParagraph,
   joinParagraphs,
@@ -31,7 +32,7 @@ type NotJudged = ReplayReport['notJudged'];
 export function renderReplayReport(
   report: ReplayReport,
   format: RejectionOutputFormat,
-  { colour, width }: { readonly colour: boolean; readonly width: number },
+  { colour, width }: TerminalLook,
 ): string {
   const { records, fenced, notJudged, limits: caveats } = report;
   if (format === 'json' || format === 'yaml') return formatData(report, format);
@@ -68,13 +69,13 @@ function rejectionOf(record: PastViolationRecord): LoggedViolation {
 
 function summary({ judged, wouldBe, dryRuns }: ReplayReport, colour: boolean): string {
   const { refused, warned, recorded } = wouldBe;
-  const style = refused > 0 ? 'red' : warned + recorded > 0 || judged === 0 ? 'yellow' : 'green';
+  const styleIfNoneRejected = warned + recorded > 0 || judged === 0 ? 'yellow' : 'green';
   const dry = dryRuns === 0 ? '' : `; ${countWithNoun(dryRuns, 'was a dry run', 'were dry runs')}`;
   const sentence =
     judged === 0
       ? 'No write to a lock could be checked, so this log does not show what would be rejected.'
       : `${countWithNoun(judged, 'write to a lock', 'writes to locks')} checked: ${refused} would have been rejected, ${warned} warned about, ${recorded} recorded${dry}.`;
-  return createTextStyler(colour)(style, sentence);
+  return createTextStyler(colour)(refused > 0 ? 'red' : styleIfNoneRejected, sentence);
 }
 
 function seenLine({ source, policies }: ReplayReport): string {
@@ -88,10 +89,10 @@ function seenLine({ source, policies }: ReplayReport): string {
 function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }: ReplayReport): string {
   if (judged === 0 && notJudged.unguarded > 0) return `Next: ${excludedLocksAdvice}.`;
   if (judged === 0)
-    return 'Next: give a log of a longer time, or watch the cluster with `lockwarden preflight`.';
+    return `Next: give a log of a longer time, or watch the cluster with ${inlineStep`lockwarden preflight`}.`;
   if (refused + warned + recorded === 0)
     return 'Next: takeovers are rare, so check that the log covers a rollout before you enforce.';
-  const details = 'Next: add `--records | lockwarden review` to see the details.';
+  const details = `Next: add \`--records | ${shellStep`lockwarden review`}\` to see the details.`;
   return refused === 0 ? details : `${details} There, \`review show UID\` says what helps.`;
 }
 

@@ -2,12 +2,12 @@
  * Predicts which logged writes lockwarden would reject if the cluster changed from audit-only to enforcing, and which exception policy
  * would let them pass. Pure.
  */
-import type { LockRef } from '../../core/lock.ts';
+import type { LockKind, LockRef } from '../../core/lock.ts';
 import { compatibleProfile, isViolationReason, type ViolationReason } from '../../core/reasons.ts';
 import { deniesStaleTimes } from '../../core/settings.ts';
-import { enforcedLockOf } from '../../features/enforcing/enforced.ts';
-import { lockOf, provenReasons, rejectionsBy } from '../../features/enforcing/rejections.ts';
-import type { EnforcedLock } from '../../features/enforcing/requirements.ts';
+import { enforcedLockOf } from '../../enforcing/enforced.ts';
+import { lockOf, provenReasons, rejectionsBy } from '../../enforcing/rejections.ts';
+import type { EnforcedLock } from '../../enforcing/requirements.ts';
 import {
   exceptionPolicyFor,
   exceptionRefFor,
@@ -29,6 +29,7 @@ import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { countWrites } from '../../inspect/logs/rejections.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { SeenClients } from './seen-clients.ts';
 
 type Violation = LoggedViolation['record'];
@@ -77,8 +78,9 @@ export const logPredictor: RejectionPredictor = {
     if (lock === null || settings === null) return withoutPolicy(writes, proposal);
     // Suggest a LockPolicy only where it is likely to work. A floor may cancel a LockPolicy's exemptions, but any LockPolicy may override
     // the rules of a ClusterLockPolicy.
+    const hasPolicy = policy.includes('/');
     const isLocal =
-      !policy.includes('/') ||
+      !hasPolicy ||
       policy === describePolicy(exceptionRefFor('LockPolicy', lock)) ||
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
     const exception = exceptionPolicyFor(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, proposal);
@@ -88,7 +90,7 @@ export const logPredictor: RejectionPredictor = {
     ];
     // A record names only the policy that set the violated rule, so an unknown one may override the exception.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
-    const caveat = policy.includes('/')
+    const caveat = hasPolicy
       ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
       : [];
     return { policy: { ...exception, comments: [...exception.comments, ...doubts, ...caveat] }, leftOut };
@@ -123,14 +125,14 @@ export class PolicyPredictor implements RejectionPredictor {
   }
 
   rejectedOf(violations: readonly LoggedViolation[]): readonly LoggedViolation[] {
-    // Repeats have the uid and the remaining lease of the first write, but may have come earlier.
+    // The tolerance excuses only a single write. Repeats have the uid and remaining lease of the first, but may have come earlier.
     const byUid = Map.groupBy(violations, ({ record }) => record.reviewUid);
     return violations.filter(({ record }) => {
       const lock = lockOf(record);
       const reasons = this.rejectionsOf(record);
       if (lock === null || reasons.join() !== 'PrematureTakeover') return reasons.length > 0;
       const isSingle = countWrites(byUid.get(record.reviewUid) ?? []) === 1;
-      if (!isSingle || this.#standsAsRecorded(record)) return true;
+      if (!isSingle || this.#ignoresClusterExceptions(record)) return true;
       return !isWithinTolerance(record, this.enforcedFor(lock)?.settings.toleranceMs);
     });
   }
@@ -151,7 +153,7 @@ export class PolicyPredictor implements RejectionPredictor {
     if (lock === null || settings === null) return withoutPolicy(writes, proposal);
     // A LockPolicy comes first, because a tenant can apply it without an administrator.
     const drafts = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
-      exceptionPolicyFor(kind, lock, propose(writes, { ...facts, kept: this.#replacedBy(kind, lock) })),
+      exceptionPolicyFor(kind, lock, propose(writes, { ...facts, kept: this.#settingsToRepeat(kind, lock) })),
     );
     const policy = drafts.find((draft) => {
       const added = policyOf(draft);
@@ -173,18 +175,19 @@ export class PolicyPredictor implements RejectionPredictor {
    * The settings that a new exception must repeat. A policy's exemptions replace the inherited ones, and applying it overwrites
    * an earlier policy of the same name.
    */
-  #replacedBy(kind: PolicyRef['kind'], lock: LockRef): ExceptionSettings {
+  #settingsToRepeat(kind: PolicyRef['kind'], lock: LockRef): ExceptionSettings {
     const earlier = this.#store.get(exceptionRefFor(kind, lock))?.inForce?.spec;
     return { ...settingsToKeep(earlier), ...exemptionsToKeep(this.enforcedFor(lock)?.settings) };
   }
 
+  /** The rules that would reject the write once enforcement is on, and with the `added` policy. */
   #rejectionsBy(lock: LockRef, record: Violation, added?: Policy): readonly ViolationReason[] {
     // The lease of a rejected write was never stored, so the lock does not show it.
     const storedMs =
       record.enforcement === 'Deny' ? null : this.#clients.durationMsOf(record, record.wouldBeHolder);
     const enforced = this.enforcedFor(lock, added, record.policy);
     const predicted = rejectionsBy(this.#store, enforced, record, storedMs);
-    if (enforced === null || added !== undefined || !this.#standsAsRecorded(record)) return predicted;
+    if (enforced === null || added !== undefined || !this.#ignoresClusterExceptions(record)) return predicted;
     const settings = { ...enforced.settings, exempt: { usernames: [], groups: [] } };
     const recorded = rejectionsBy(this.#store, { ...enforced, settings }, record, storedMs).filter((reason) =>
       provenReasons(record).includes(reason),
@@ -196,10 +199,11 @@ export class PolicyPredictor implements RejectionPredictor {
    * Whether a write's namespace is gone, and no ClusterLockPolicy has changed since the write. An exemption or a tolerance of the cluster
    * then cannot excuse it, because a LockPolicy of that namespace must have replaced them.
    */
-  #standsAsRecorded({ namespace, firstSeen }: Violation): boolean {
-    const isAsThen = ({ ref }: Policy): boolean =>
+  #ignoresClusterExceptions({ namespace, firstSeen }: Violation): boolean {
+    const isUnchangedSinceWrite = ({ ref }: Policy): boolean =>
       (this.#scope.changes?.get(describePolicy(ref)) ?? Infinity) < Date.parse(firstSeen);
-    return !this.#store.hasNamespace(namespace) && this.#store.inForceIn('').every(isAsThen);
+    const clusterPolicies = this.#store.inForceIn('');
+    return !this.#store.hasNamespace(namespace) && clusterPolicies.every(isUnchangedSinceWrite);
   }
 
   /** Whether real elections can take place in a namespace. False if it was deleted, or belongs to a policy test. */
@@ -207,15 +211,14 @@ export class PolicyPredictor implements RejectionPredictor {
     return this.#store.hasNamespace(namespace) && this.#store.standsFor(namespace) === null;
   }
 
+  coversKind(kind: LockKind): boolean {
+    return !this.#store.excludesKind({ kind });
+  }
+
   /** The settings that a lock would have once enforcement is on. Null if the lock is excluded. */
-  enforcedFor(lock: LockRef, added?: Policy, named?: string): EnforcedLock | null {
-    return enforcedLockOf(
-      this.#store,
-      lock,
-      this.#scope.namespace ?? null,
-      this.#added.concat(added ?? []),
-      named,
-    );
+  enforcedFor(lock: LockRef, added?: Policy, policyOfRecord?: string): EnforcedLock | null {
+    const allAdded = this.#added.concat(added ?? []);
+    return enforcedLockOf(this.#store, lock, this.#scope.namespace ?? null, allAdded, policyOfRecord);
   }
 }
 
@@ -227,7 +230,7 @@ function withReasons(records: readonly Violation[], predictor: RejectionPredicto
 }
 
 function withoutPolicy(writes: readonly Rejected[], { leftOut }: Proposal<Rejected>): Exception {
-  const why = 'no new policy can let this write pass; `lockwarden explain LOCK` names the policy to change';
+  const why = `no new policy can let this write pass; ${inlineStep`lockwarden explain LOCK`} names the policy to change`;
   return { policy: null, leftOut: new Map(writes.map((each) => [each, leftOut.get(each) ?? { why }])) };
 }
 

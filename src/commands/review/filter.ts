@@ -1,46 +1,74 @@
 /** Selects the violations that the flags of `lockwarden review` ask for. */
 import { reasonDescriptions } from '../../core/reasons.ts';
 import { isValidName } from '../../policy/names.ts';
+import { isInPeriod, type AskedPeriod } from '../../inspect/logs/asked-period.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { clauseTexts } from '../../core/clauses.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
-import { logPeriodStartMs, type LogSourceOptions } from '../../inspect/logs/source.ts';
+import type { LogSourceOptions } from '../../inspect/logs/source.ts';
+import type { ReportFilters } from '../../inspect/logs/saved-report.ts';
 import { printable } from '../../text/print/text.ts';
 import { identityKeys, severalIdentities } from '../../webhook/log/identities.ts';
-import { cannotFail } from '../cli/fail-on.ts';
+import { uselessFailOnError } from '../cli/fail-on.ts';
 import { parseLockArgument } from '../cli/lock-name.ts';
-import type { ReviewIo } from '../cli/review-io.ts';
 import { nonEmpty, type ReviewCommandOptions } from './options.ts';
+import type { CommandIo } from '../cli/io.ts';
 
 export type Filter = (rejection: LoggedViolation) => boolean;
 
+/** Narrows a filter to a period. That is known only later than the other flags, because it goes by the cluster's clock. */
+export function inPeriod(period: AskedPeriod, matchesFlags: Filter): Filter {
+  return (each) => isInPeriod(each, period) && matchesFlags(each);
+}
+
 /** Builds the filter, and warns about a flag that can match nothing. With `--fail-on`, such a flag is an error. */
-export function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, io: ReviewIo): Filter {
-  const startMs = logPeriodStartMs(sources, io) ?? -Infinity;
+export function createFilter(
+  options: ReviewCommandOptions,
+  sources: LogSourceOptions,
+  io: CommandIo,
+): Filter {
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
   const known = [...Object.keys(reasonDescriptions), ...Object.keys(clauseTexts)];
   // Without `--fail-on` this only warns, because a newer version of lockwarden may have written the logs.
-  const matchesNothing = (flag: string, why: string): void => {
-    if (options.failOn !== undefined) throw cannotFail(why);
+  const reportUnmatchable = (flag: string, why: string): void => {
+    if (options.failOn !== undefined) throw uselessFailOnError(why);
     io.stderr.write(`lockwarden: ${flag}: ${printable(why)}\n`);
   };
   if (reason !== null && !known.some(isReason)) {
     const hint = didYouMean(reason, known) || '; give one, such as PrematureTakeover';
-    matchesNothing('--reason', `this version knows no reason \`${reason}\`${hint}`);
+    reportUnmatchable('--reason', `this version knows no reason \`${reason}\`${hint}`);
   }
   const { namespace = null } = sources;
   const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
   if (lock !== null && !isValidName(lock.name, 'lock'))
-    matchesNothing('--lock', `no lock can have the name \`${lock.name}\`; give one full name, in lower case`);
+    reportUnmatchable(
+      '--lock',
+      `no lock can have the name \`${lock.name}\`; give one full name, in lower case`,
+    );
   const holder = nonEmpty('--holder', options.holder);
 
-  return ({ record, lastMs }) =>
-    lastMs >= startMs &&
-    (namespace === null || record.namespace === namespace) &&
-    (lock === null || (record.name === lock.name && (lock.kind === null || record.lockKind === lock.kind))) &&
-    (reason === null || [record.rule, record.reason, ...record.alsoViolated].some(isReason)) &&
-    (namesHolder(record, holder) || namesHolder(record, severalIdentities));
+  return ({ record }) => {
+    if (namespace !== null && record.namespace !== namespace) return false;
+    if (lock !== null && record.name !== lock.name) return false;
+    if (lock?.kind != null && record.lockKind !== lock.kind) return false;
+    if (reason !== null && ![record.rule, record.reason, ...record.alsoViolated].some(isReason)) return false;
+    // A record that merges several identities may include this holder.
+    return namesHolder(record, holder) || namesHolder(record, severalIdentities);
+  };
+}
+
+export function filtersOf(options: ReviewCommandOptions, { namespace }: LogSourceOptions): ReportFilters {
+  const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
+  const reason = nonEmpty('--reason', options.reason)?.toLowerCase();
+  const all = {
+    namespace,
+    lockKind: lock?.kind,
+    name: lock?.name,
+    reason,
+    holder: nonEmpty('--holder', options.holder),
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value != null));
 }
 
 export function namesHolder(record: LoggedViolation['record'], holder: string | null): boolean {

@@ -1,17 +1,17 @@
 /**
  * Finds one logged rejection by the uid of its admission request, with the lock's other records and a policy that would let the write pass.
  */
-import { policyChangesIn } from '../../inspect/cluster/policies.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
-import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
-import type { LockLoss } from '../../features/diagnosis/evidence.ts';
+import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
+import type { LockLoss } from '../../diagnosis/evidence/evidence.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { PolicyPredictor, logPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
 import { tryReadPolicies } from './may-enforce.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { readLockFacts } from './lock-facts.ts';
-import { withScope } from './read-holders.ts';
+import { withCluster } from './read-holders.ts';
 import { SeenClients } from './seen-clients.ts';
 import { candidacyOf } from '../../inspect/locks/candidacy.ts';
 import {
@@ -20,9 +20,14 @@ import {
   priceOfTolerance,
   type LockFacts,
 } from '../../inspect/locks/proposal.ts';
-import { readPeriod } from './read-period.ts';
+import { readPeriod, type PeriodReading } from './read-period.ts';
+import { whyNotFound } from './unseen.ts';
+import { describeGoneLogs } from '../../inspect/logs/gone-logs.ts';
+import { asTotals } from '../../inspect/logs/totals.ts';
 import { mergeRepeats, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
-import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
+import { isInPeriod } from '../../inspect/logs/asked-period.ts';
+import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
+import { policyChangesIn } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 
 /** A logged rejection, with its lock's history and the way to allow the write. */
 export interface RejectionWithRemedy {
@@ -52,10 +57,9 @@ export async function findRejectionByUid(
   sources: LogSourceOptions,
   io: LogReaderIo,
 ): Promise<RejectionWithRemedy> {
-  const { namespace } = sources;
-  const startMs = logPeriodStartMs(sources, io) ?? -Infinity;
-  const isAsked = ({ lastMs, record }: LockLogEntry): boolean =>
-    lastMs >= startMs && (namespace === undefined || record.namespace === namespace);
+  const { namespace, period } = sources;
+  const isAsked = (entry: LockLogEntry): boolean =>
+    isInPeriod(entry, period) && (namespace === undefined || entry.record.namespace === namespace);
   const hasUid = ({ kind, record }: LockLogEntry): boolean =>
     kind === 'rejection' && record.reviewUid.startsWith(uid);
   // INVARIANT: log records with the wanted uid have their own buffer, so that newer, unrelated records cannot evict them.
@@ -67,12 +71,20 @@ export async function findRejectionByUid(
     all.add(entry);
   };
   const losses: LockLoss[] = [];
-  const reading = await readPeriod(sources, io, { onEntry, onLoss: ({ loss }) => losses.push(loss) });
-  const summarised = reading.summarised.filter(isAsked);
+  const reading = await readPeriod(sources, io, {
+    onEntry,
+    onLoss: ({ loss }) => losses.push(loss),
+    filters: namespace === undefined ? {} : { namespace },
+  });
+  const summarised = asTotals(reading.summarised.filter(isAsked));
 
-  const rejection = singleMatch(uid, mergeRepeats([...matches.entries(), ...summarised.filter(hasUid)]));
+  // `all` is preferred while it is complete: there, a saved total has been reduced by the writes that other entries count too.
+  const entries = all.entries();
+  const found = all.leftOut === 0 && entries.some(hasUid) ? entries.filter(hasUid) : matches.entries();
+  const rejection = singleMatch(uid, mergeRepeats([...found, ...summarised.filter(hasUid)]), reading);
+  if (rejection.total?.hasChanges === false) io.onCaveat(describeMissingChanges(reading));
   const { record } = rejection;
-  const ofLock = [...all.entries(), ...summarised].filter(
+  const ofLock = [...entries, ...summarised].filter(
     (each) => loggedLockKey(each.record) === loggedLockKey(record),
   );
   const wayOut = await findWayOut(rejection, ofLock, { ...sources, namespace: record.namespace }, io);
@@ -82,6 +94,11 @@ export async function findRejectionByUid(
     losses: losses.filter(({ lock }) => lock === loggedLockName(record)),
     ...wayOut,
   };
+}
+
+function describeMissingChanges({ goneLogs }: PeriodReading): string {
+  const why = goneLogs === null ? 'this rejection was saved without its log' : describeGoneLogs(goneLogs);
+  return `${why}, so changes of holder may be missing`;
 }
 
 async function findWayOut(
@@ -105,10 +122,8 @@ async function findWayOut(
       policy: '',
       note: 'this write needs no policy, because enforcing would not reject it',
     };
-  const { policy, leftOut } = enforcing.exceptionFor(
-    [record],
-    await factsOf([rejection], ofLock, sources, io),
-  );
+  const facts = await factsOf([rejection], ofLock, sources, io);
+  const { policy, leftOut } = enforcing.exceptionFor([record], facts);
   if (policy !== null) {
     const price = [priceOfExemption, priceOfTolerance].find((each) => policy.comments.includes(each));
     const isOnlyForWriter = policy.spec.exempt?.users?.includes(record.requester) === true;
@@ -121,6 +136,7 @@ async function findWayOut(
     : { wayOut: 'none', policy: '', note: `this writer gets no policy: ${omission?.why}` };
 }
 
+/** Finds what the proposal of an exception must know, above all whether the rejected writer is a candidate of the lock. */
 async function factsOf(
   asked: readonly [LoggedViolation],
   ofLock: readonly LockLogEntry[],
@@ -131,7 +147,7 @@ async function factsOf(
   const [{ record }] = asked;
   for (const entry of ofLock) if (entry.kind === 'change') clients.addChange(entry);
   const read = sources.cluster
-    ? await withScope(sources, io, (scope) => readLockFacts(scope, [asked], clients))
+    ? await withCluster(sources, io, (scope) => readLockFacts(scope, [asked], clients))
     : null;
   const facts = read?.get(asked) ?? { holders: clients.electedTo(record).map(({ requester }) => requester) };
   // An exemption is for a user, so its other writes count too.
@@ -148,12 +164,18 @@ async function factsOf(
   };
 }
 
-function singleMatch(uid: string, matches: readonly LoggedViolation[]): LoggedViolation {
+function singleMatch(
+  uid: string,
+  matches: readonly LoggedViolation[],
+  reading: PeriodReading,
+): LoggedViolation {
   const uids = [...new Set(matches.map(({ record }) => record.reviewUid))].slice(0, 5);
   if (uids.length > 1)
     throw usageError(`several uids start with \`${uid}\`: give more of one (${uids.join(', ')})`);
   if (matches[0] !== undefined) return matches[0];
-  const advice =
-    'list the uids with `lockwarden review -o wide` and the same logs or --cluster, or try older logs; a repeated write has the uid of the first';
-  throw new LockwardenError('StorageFailed', `the logs have no rejection \`${uid}\`: ${advice}`);
+  const advice = `list the uids with ${inlineStep`lockwarden review -o wide`} and the same logs or --cluster, or try older logs; a repeated write has the uid of the first`;
+  throw new LockwardenError(
+    'StorageFailed',
+    `the logs have no rejection \`${uid}\`: ${whyNotFound(reading, advice)}`,
+  );
 }

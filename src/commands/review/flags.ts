@@ -9,7 +9,8 @@ export function addReviewCommands(program: CliCommand): void {
   const review = addLiveFlags(withSources(program.command('review')))
     .description('Show which writes to locks were rejected, from lockwarden’s logs: who, what, why.')
     .enablePositionalOptions()
-    .argument('[files...]', 'logs; `-` is standard input')
+    .hook('preSubcommand', rejectLeadingFlags)
+    .argument('[files...]', 'logs, or saved output of `-o json`; `-` is standard input')
     .option('-n, --namespace <name>', 'only locks of this namespace')
     .addOption(allNamespacesFlag())
     .option('--lock <lock>', 'only this lock: lease/NAME, KIND/NAMESPACE/NAME, or a name')
@@ -38,7 +39,7 @@ export function addReviewCommands(program: CliCommand): void {
   addLiveFlags(withSources(review.command('show')))
     .description('Explain one rejection: who wrote, which rule applied, and what to do if it was wrong.')
     .argument('<uid>', 'the UID of the rejection, or its beginning; `review -o wide` lists the UIDs')
-    .argument('[files...]', 'logs; `-` is standard input')
+    .argument('[files...]', 'logs, or saved output of `-o json`; `-` is standard input')
     .option('-n, --namespace <name>', 'only locks of this namespace')
     .addOption(allNamespacesFlag())
     .outputFlag('text', 'json', 'yaml', 'policies')
@@ -48,7 +49,7 @@ export function addReviewCommands(program: CliCommand): void {
   withSources(review.command('timeline'))
     .description('Draw who held a lock when, with gaps and rejections.')
     .argument('<lock>', lockArgumentHelp)
-    .argument('[files...]', 'logs; `-` is standard input')
+    .argument('[files...]', 'logs, or saved output of `-o json`; `-` is standard input')
     .option('-n, --namespace <name>', 'the lock’s namespace', 'default')
     .hook('preAction', withoutDefault('namespace'))
     .outputFlag('text', 'html', 'json')
@@ -66,6 +67,15 @@ function withoutDefault(key: string): (command: Command) => void {
   };
 }
 
+/** Fails for a flag before `show` or `timeline`, which would otherwise be ignored. */
+function rejectLeadingFlags(review: Command, subcommand: Command): void {
+  const given = review.options.find(
+    (option) => review.getOptionValueSource(option.attributeName()) === 'cli',
+  );
+  if (given !== undefined)
+    subcommand.error(`error: write option '${given.long}' after '${subcommand.name()}'`);
+}
+
 function withSources(command: CliCommand): CliCommand {
   return command
     .option(
@@ -73,8 +83,14 @@ function withSources(command: CliCommand): CliCommand {
       'read the logs of all replicas of a cluster, and the stored summary of logs that are gone',
       false,
     )
-    .option('--previous', 'changes nothing: --cluster always reads the logs from before a restart', false)
-    .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
+    .option('--since <time>', 'the start of the period: 12h or 7d ago, 22:00, 2026-03-01, 2026-03-01T22:00')
+    .addOption(
+      new Option('--until <time>', 'its end, in the same forms; a date includes that day').conflicts([
+        'follow',
+        'mayEnforce',
+      ]),
+    )
+    .option('--no-dry-runs', 'leave out dry runs')
     .clusterFlags('with --cluster: ')
     .lockwardenNamespaceFlag('with --cluster: ', ({ cluster, live }) => cluster === true || live === true);
 }
@@ -92,12 +108,16 @@ Examples:
   lockwarden review --cluster --since 7d -o csv > rejected.csv
   The last hour, of all replicas:
     lockwarden review --cluster --since 1h
+  Last night, without dry runs:
+    lockwarden review --cluster --since 22:00 --until 06:00 --no-dry-runs
   Whether it is safe to enforce in one namespace:
     lockwarden review --may-enforce -n team
   As it happens:
     lockwarden review --cluster -f -n team
   From files, merged by time, and with the UIDs:
     lockwarden review a.log b.log -o wide
+
+Dates and times are local, unless they end in Z or an offset such as +01:00. Reports show UTC.
 
 Choose --cluster if you may read lockwarden’s logs. Otherwise choose --live, which knows only the time since the replicas started. The
 command skips lines that other programs wrote, and counts lines that were cut off.

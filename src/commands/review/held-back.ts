@@ -1,19 +1,18 @@
-/** Finds what keeps a cluster or a namespace from enforcing, and the policies that would stay mild afterwards. Pure. */
+/** Finds what keeps a cluster or a namespace from enforcing, and the policies that would still only audit or warn afterwards. Pure. */
 import { whyNotInForce } from '../../features/policy-conditions/status.ts';
-import { clausesOf } from '../../inspect/cluster/enforce-step.ts';
-import {
-  policyToEdit,
-  realPoliciesIn,
-  stepToEnforce,
-  type LoadedPolicies,
-} from '../../inspect/cluster/policies.ts';
+import { clausesOf, stepToEnforce } from '../../inspect/cluster/checks/enforce-step.ts';
 import type { LogSourceOptions } from '../../inspect/logs/source.ts';
 import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { joinWords } from '../../text/print/words.ts';
-import { isToEnforce } from '../../features/enforcing/enforced.ts';
+import { wouldChangeToDeny } from '../../enforcing/enforced.ts';
+import {
+  policyToEdit,
+  realPoliciesIn,
+  type LoadedPolicies,
+} from '../../inspect/cluster/snapshot/loaded-policies.ts';
 
 export type ClusterPolicies = Omit<LoadedPolicies, 'errors'>;
 
@@ -40,7 +39,7 @@ export function heldBackIn(
 ): HeldBackBy {
   const { store } = loaded;
   const policies = policiesIn(store, namespace ?? null).filter((policy) =>
-    isToEnforce(policy, namespace ?? null),
+    wouldChangeToDeny(policy, namespace ?? null),
   );
   const source = store.labelsOf(lockwardenNamespace)[enforcementLabel] === undefined ? 'flag' : 'label';
   const byDefault = store.enforcement === 'Deny' ? null : source;
@@ -51,8 +50,13 @@ export function heldBackIn(
     ...(names.length > 0 ? [`set \`enforcement: Deny\` in ${toEdit}`] : []),
     ...(step === null ? [] : clausesOf(step)),
   ];
-  return { byDefault, policies: names, changes, ...(step?.note !== undefined && { note: step.note }) };
+  const isDefaultUnread = byDefault === null && source === 'flag' && loaded.mayBeLeasesOnly === true;
+  const note = isDefaultUnread ? unreadDefaultNote : step?.note;
+  return { byDefault, policies: names, changes, ...(note !== undefined && { note }) };
 }
+
+const unreadDefaultNote =
+  'Whether the replicas enforce by default is not known, because you may not read the webhook configuration.';
 
 /** Whether a namespace needs a new LockPolicy to enforce, because something outside it holds that back. */
 export function needsOwnPolicy(namespace: string | null, heldBack: HeldBackBy | null): namespace is string {
@@ -79,16 +83,17 @@ export function leftOutIn(
     .flatMap((stored) => {
       const { ref, inForce } = stored;
       const isOverridden = hasOwnPolicy && ref.kind === 'ClusterLockPolicy';
-      const why =
-        whyNotInForce(stored) ?? (inForce === null || isOverridden ? null : whyMild(inForce, namespace));
+      const mayStayMild = inForce !== null && !isOverridden;
+      const why = whyNotInForce(stored) ?? (mayStayMild ? whyMild(inForce, namespace) : null);
       return why === null ? [] : { policy: describePolicy(ref), why };
     })
     .sort((a, b) => (a.policy < b.policy ? -1 : 1));
 }
 
+/** Says what of a policy would stay at Audit or Warn. Null if nothing would. */
 function whyMild(policy: Policy, namespace: string | null): string | null {
   const { enforcement = 'Deny', rules = [] } = policy.spec;
-  if (enforcement !== 'Deny' && !isToEnforce(policy, namespace))
+  if (enforcement !== 'Deny' && !wouldChangeToDeny(policy, namespace))
     return `the locks that it names stay at ${enforcement}`;
   const mild = rules.filter((rule) => rule.enforcement !== 'Deny');
   return mild.length === 0

@@ -2,10 +2,13 @@
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import type { PeriodReading } from './read-period.ts';
 import { countWrites, describeCount, describeOutcome } from '../../inspect/logs/rejections.ts';
+import { describeGoneLogs } from '../../inspect/logs/gone-logs.ts';
+import type { ReportFilters } from '../../inspect/logs/saved-report.ts';
 import { describeCoverage, ignoringRepeats, isFullyCovered } from '../../features/summary/coverage.ts';
 import { rejectionTable, type TableLayout } from '../output/rejection-table.ts';
 import { joinParagraphs } from '../output/report-text.ts';
-import { countWithNoun } from '../../text/print/words.ts';
+import { shellStep } from '../../text/print/advice.ts';
+import { capitalised, countWithNoun } from '../../text/print/words.ts';
 import { olderLocksLines } from './leases-only.ts';
 
 export interface RejectionList {
@@ -15,24 +18,30 @@ export interface RejectionList {
   /** How many matches are not printed. */
   readonly leftOut: number;
   readonly reading: PeriodReading;
-  /** The arguments with which another command reads the same logs. */
-  readonly source: string;
+  readonly filters: ReportFilters;
+  /** Where the logs come from, and the arguments with which another command reads the same. */
+  readonly source: { readonly kind: 'cluster' | 'live' | 'files'; readonly args: string };
   /** The value of `-n`, if no rejection matches and that namespace does not exist. */
   readonly missingNamespace: string | null;
   /** True if no rejection matches, and the cluster may have fences. */
   readonly mayMissFences: boolean;
+  /** Whether a record that merges repeats begins before the period, or ends after it. Its count cannot be split. */
+  readonly hasRepeatsOutside: boolean;
 }
 
 export function rejectionListText(list: RejectionList, layout: TableLayout): string {
   const { shown, leftOut, reading } = list;
-  const more =
-    leftOut === 0 ? '' : `\n${countWithNoun(leftOut, 'more is', 'more are')} left out: --limit, --since`;
+  const more = leftOut === 0 ? '' : `\n${describeLeftOut(leftOut)}`;
   return joinParagraphs([
     headline(list),
     shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${more}`,
     seenLines(list).join('\n'),
     nextStep(list, isFullyCovered(ignoringRepeats(reading.coverage)), layout),
   ]);
+}
+
+export function describeLeftOut(count: number): string {
+  return `${countWithNoun(count, 'more is', 'more are')} left out: --limit, --since`;
 }
 
 /** The headline and the notes on what was seen, without the table. They accompany output that cannot hold them, such as CSV. */
@@ -43,20 +52,30 @@ export function listSummaryLines(list: RejectionList): readonly string[] {
 function seenLines({ reading, mayMissFences }: RejectionList): readonly string[] {
   return [
     ...describeCoverage(reading.coverage),
+    ...goneLogsLines(reading),
     ...olderLocksLines(reading),
     ...(mayMissFences ? [hiddenFencesNote] : []),
   ];
 }
 
+/** Says that logs are gone, unless the summary shows that they had no violation. */
+function goneLogsLines({ goneLogs, coverage, summarised }: PeriodReading): readonly string[] {
+  if (goneLogs === null) return [];
+  const isHarmless =
+    goneLogs.isCertain && summarised.length === 0 && isFullyCovered(ignoringRepeats(coverage));
+  return isHarmless ? [] : [`${capitalised(describeGoneLogs(goneLogs))}.`];
+}
+
 function headline(list: RejectionList): string {
   const missing =
     list.missingNamespace === null ? '' : ` The namespace ${list.missingNamespace} does not exist.`;
-  return verdict(list) + missing;
+  const outside = list.hasRepeatsOutside ? ' That includes repeats from outside the period.' : '';
+  return verdict(list) + outside + missing;
 }
 
 /** The note that a report leaves out fences. API servers enforce them without calling lockwarden, so its logs never show them. */
 export const hiddenFencesNote =
-  'Not included: the rejections and warnings of fences (docs/fences.md#from-warn-to-deny).';
+  'Not included: the rejections and warnings of fences (docs/extras/fences.md#from-warn-to-deny).';
 
 function verdict({ matches, reading }: RejectionList): string {
   if (matches.length > 0) {
@@ -66,10 +85,11 @@ function verdict({ matches, reading }: RejectionList): string {
     return `${describeCount(matches, 'write')} broke a rule: ${outcomes.join(', ')}.`;
   }
   const others = reading.rejections + reading.summarised.length;
-  const none =
-    others === 0 ? 'No rejections were found' : `No rejection matches, of ${others} that were found`;
-  if (isFullyCovered(reading.coverage)) return `${none}.`;
-  return `${none}, but ${reading.coverage.seen.length === 0 ? 'the period was not' : 'only part of the period was'} seen.`;
+  const { coverage } = reading;
+  if (isFullyCovered(coverage))
+    return others === 0 ? 'No rejections were found.' : `No rejection matches, of ${others} that were found.`;
+  if (coverage.seen.length === 0) return 'Not known: the period was not seen.';
+  return `Not known: only part of the period was seen, and ${others === 0 ? 'no write broke a rule in it' : 'no violation in it matches'}.`;
 }
 
 function nextStep(
@@ -81,11 +101,15 @@ function nextStep(
   const newest = shown.at(-1)?.record.reviewUid ?? '';
   if (/^[\w-]+$/.test(newest)) {
     const more = width === null ? '' : ' (-o wide has all UIDs)';
-    return `To explain the last one: lockwarden review show ${newest.slice(0, 13)} ${source}${more}`;
+    return `To explain the last one${more}: ${shellStep`lockwarden review show ${newest.slice(0, 13)}`} ${source.args}`;
   }
-  if (shown.length > 0) return 'To explain one: lockwarden review show UID (-o wide has the UIDs)';
-  if (source !== '--cluster') return 'To see what the cluster has kept: lockwarden review --cluster';
+  if (shown.length > 0)
+    return `To explain one (-o wide has the UIDs): ${shellStep`lockwarden review show UID`}`;
+  // Whoever asks the read API may not read the cluster's logs.
+  if (source.kind === 'live') return '';
+  if (source.kind === 'files')
+    return `To see what the cluster has kept: ${shellStep`lockwarden review --cluster`}`;
   return isSeen
-    ? 'To see whether enforcing is safe: lockwarden review --may-enforce'
-    : 'To see whether lockwarden watches now: lockwarden status';
+    ? `To see whether enforcing is safe: ${shellStep`lockwarden review --may-enforce`}`
+    : `To see whether lockwarden watches now: ${shellStep`lockwarden status`}`;
 }

@@ -1,17 +1,18 @@
-/** Finds what a proposal must know about the locks of rejected writes, in the log and in the cluster. */
+/** Finds what `review` must know of a lock to propose an exception policy for it, such as the users of its holders. Reads the cluster. */
 import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { lockOf } from '../../features/enforcing/rejections.ts';
-import { LockLoader, podsGuessedMessage } from '../../inspect/cluster/lock-loader.ts';
-import { currentHolderOf } from '../../inspect/cluster/pods/holder.ts';
-import type { ReadScope } from '../../inspect/cluster/read.ts';
-import { ClusterReader } from '../../inspect/cluster/reading.ts';
+import { lockOf } from '../../enforcing/rejections.ts';
+import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
+import { currentHolderOf } from '../../inspect/cluster/snapshot/pods/holder.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
 import { isServiceAccount, mayNameAnother, type HolderWrite } from '../../inspect/locks/candidacy.ts';
 import { hasCamelLabel } from '../../inspect/locks/client-form.ts';
 import { generatedPatternOf, type LockFacts } from '../../inspect/locks/proposal.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { readUser } from './read-holders.ts';
 import type { SeenClients } from './seen-clients.ts';
+import { podsGuessedMessage } from '../../inspect/cluster/snapshot/limits.ts';
 
 type Violations = readonly LoggedViolation[];
 
@@ -37,14 +38,14 @@ export async function readLockFacts(
     // The pod that an identity names comes first, because an operator may have written it.
     const userOf = async (identity?: string | null) =>
       (await readUser(reading, resolveHolderPod(lock, identity ?? '')))?.username;
-    const holders = [
-      await userOf(last.holder),
-      present &&
-        ((await userOf(present.identity)) ??
-          (await readUser(reading, present.judged?.pod ?? null))?.username ??
-          ''),
-    ];
-    const hasPods = holders.some(Boolean);
+    const holders = [await userOf(last.holder)];
+    if (present !== null) {
+      let user = await userOf(present.identity);
+      user ??= (await readUser(reading, present.judged?.pod ?? null))?.username;
+      // An empty name stands for a holder without a known pod.
+      holders.push(user ?? '');
+    }
+    const hasHolderPod = holders.some(Boolean);
     const known = history?.memory.known.holderPodFacts ?? [];
     const pods = known.flatMap(({ pod }) => (pod === null || pod.isFound ? [] : pod.name));
     for (const write of clients.electedTo(last, pods)) {
@@ -54,7 +55,7 @@ export async function readLockFacts(
     const writes = [...clients.takersOf(last), ...violations.map(({ record }) => record)];
     facts.set(violations, {
       holders: holders.filter((each) => each != null),
-      mayBeCandidates: hasPods ? await namingNoPod(writes, userOf) : [],
+      mayBeCandidates: hasHolderPod ? await usersNamingNoPod(writes, userOf) : [],
       isEarlyByDesign: lock.kind === 'Lease' && hasCamelLabel(history?.last?.object),
       pattern: generatedPatternOf(lock, gone),
     });
@@ -66,7 +67,7 @@ export async function readLockFacts(
  * The users of pods whose last written holder names no pod here. An operator appoints pods that exist, so such a pod may run under another
  * host name, or lend its token to a candidate elsewhere.
  */
-async function namingNoPod(
+async function usersNamingNoPod(
   writes: readonly HolderWrite[],
   userOf: (identity: string | null) => Promise<string | undefined>,
 ): Promise<readonly string[]> {

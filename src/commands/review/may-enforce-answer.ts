@@ -4,28 +4,31 @@ import { foldLeftOut } from '../../inspect/locks/exception.ts';
 import { checkMayEnforce } from './may-enforce.ts';
 import { formatData } from '../../text/print/data.ts';
 import { coverageAsJson } from '../../features/summary/coverage.ts';
-import { exitCodeForFindings } from '../cli/io.ts';
-import { printingCaveats, locateLogSources, type ReviewIo } from '../cli/review-io.ts';
+import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
+import { withCaveatsPrinted, locateLogSources } from '../cli/review-io.ts';
 import { renderMayEnforce, mayEnforceHeadline } from './may-enforce-text.ts';
 import type { ReviewCommandOptions } from './options.ts';
 import { layoutOf } from './table-layout.ts';
 
 /** LIMIT: `--may-enforce` looks at this period by default, because most teams have a rollout and some maintenance within it. */
-const evidenceDefault = '7d';
+const defaultSince = '7d';
 
 /** Prints the answer or the policies that it needs, and returns the exit code. */
-export async function answerMayEnforce(options: ReviewCommandOptions, io: ReviewIo): Promise<number> {
-  const { output, since = evidenceDefault } = options;
+export async function answerMayEnforce(options: ReviewCommandOptions, io: CommandIo): Promise<number> {
+  const { output } = options;
   if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
   if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
-  const sources = await locateLogSources({ ...options, since, cluster: true });
-  const result = await checkMayEnforce(sources, printingCaveats(io));
+  const result = await checkMayEnforce(
+    await locateLogSources({ ...options, since: options.since ?? defaultSince, cluster: true }, io),
+    withCaveatsPrinted(io),
+  );
   if (output === 'policies') {
     io.stdout.write(result.policies);
-    for (const line of [mayEnforceHeadline(result), ...foldLeftOut(result.withoutPolicy)])
+    for (const line of [mayEnforceHeadline(result), ...foldLeftOut(result.leftOutWriters)])
       io.stderr.write(`lockwarden: ${line}\n`);
-  } else if (output === 'json' || output === 'yaml')
-    io.stdout.write(formatData({ ...result, coverage: coverageAsJson(result.coverage) }, output));
-  else io.stdout.write(renderMayEnforce(result, layoutOf(output, io)));
+  } else if (output === 'json' || output === 'yaml') {
+    const { doubts: _, leftOutWriters: __, ...published } = result;
+    io.stdout.write(formatData({ ...published, coverage: coverageAsJson(result.coverage) }, output));
+  } else io.stdout.write(renderMayEnforce(result, layoutOf(output, io)));
   return { yes: 0, no: exitCodeForFindings, 'not known': 1 }[result.answer];
 }

@@ -7,6 +7,7 @@ import { addOnsManual } from '../../policy/add-ons.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
+import { inlineStep, shellStep } from '../../text/print/advice.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
@@ -16,15 +17,10 @@ import { joinParagraphs } from '../output/report-text.ts';
 import type { UnwatchedScope } from './unwatched.ts';
 import { placeOf, whyNotKnown } from './not-known.ts';
 import { hiddenFencesNote } from './list-text.ts';
-import { hasSeenEnough } from './evidence.ts';
+import { hasDoubtAbout, type Doubt } from './evidence.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 import { olderLocksNote } from './leases-only.ts';
-
-interface MayEnforceLayout {
-  readonly colour: boolean;
-  /** The width that the table must fit. Null for `-o wide`, which prints all columns in full. */
-  readonly width: number | null;
-}
+import type { TableLayout } from '../output/rejection-table.ts';
 
 /** LIMIT: a `review show` command for this many writers is enough to begin with. */
 const writersMax = 3;
@@ -50,7 +46,7 @@ const wideColumns: readonly Column<RejectedWrites>[] = [
   ['UID', ({ reviewUid }) => reviewUid],
 ];
 
-export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: MayEnforceLayout): string {
+export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: TableLayout): string {
   const { coverage, changesJudged, refused } = answer;
   const judged = changesJudged === 0 ? 'no change' : `at least ${countWithNoun(changesJudged, 'change')}`;
   const age: Column<RejectedWrites> = [
@@ -77,7 +73,7 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
     findingLines(answer)
       .map((line) => printable(line, lineMax))
       .join('\n'),
-    policiesOf(answer).trimEnd(),
+    enforcingPolicyYaml(answer).trimEnd(),
     nextStep(answer),
   ]);
 }
@@ -85,26 +81,36 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
 function untriedLines({ untried }: MayEnforceReport): readonly string[] {
   if (untried === null) return ['Some locks may not have changed hands: they could not all be listed.'];
   if (untried.length === 0) return [];
-  const names =
-    untried.slice(0, locksMax).join(', ') + (untried.length > locksMax ? ', … (-o json has all)' : '');
+  const names = printable(someOf(untried), lineMax);
+  return [`No handover was seen for ${countWithNoun(untried.length, 'held lock')}: ${names}.`];
+}
+
+function someOf(locks: readonly string[]): string {
+  return locks.slice(0, locksMax).join(', ') + (locks.length > locksMax ? ', … (-o json has all)' : '');
+}
+
+function uncheckedLines(doubt: Doubt): readonly string[] {
+  if (doubt.kind === 'UnknownUsers')
+    return doubt.locks.map(
+      (lock) => `Not checked: the holder of ${lock}, whose user or groups are not known.`,
+    );
+  if (doubt.kind !== 'UnknownClocks') return [];
   return [
-    `No handover was seen for ${countWithNoun(untried.length, 'held lock')}: ${printable(names, lineMax)}.`,
+    `Not checked: the holder’s clock in ${someOf(doubt.locks)}. The renew time is old, and no renewal was seen.`,
   ];
 }
 
 function findingLines({
   lockouts,
-  unknownHolders,
+  doubts,
   leftOutPolicies,
   unwatched,
-  withoutPolicy,
+  leftOutWriters,
 }: MayEnforceReport): readonly string[] {
   return [
-    ...foldLeftOut(withoutPolicy),
+    ...foldLeftOut(leftOutWriters),
     ...lockouts.map(({ policy, message }) => `Under ${policy}, ${message}`),
-    ...(unknownHolders ?? []).map(
-      (lock) => `Not checked: the holder of ${lock}, whose user or groups are not known.`,
-    ),
+    ...doubts.flatMap(uncheckedLines),
     ...[...Map.groupBy(unwatched, describeUnwatched)].map(
       ([text, all]) => `${text} in ${joinWords(all.map(({ namespace }) => namespace || 'all namespaces'))}.`,
     ),
@@ -122,7 +128,7 @@ function describeUnwatched({ policy, adds, since }: UnwatchedScope): string {
  * The policy that turns enforcement on in the namespace, if it needs one. It is printed after a no too, unless `whyNotToEnforce` objects.
  * Exemptions are printed only with `-o policies`, because a rejected writer may really be a thief.
  */
-function policiesOf(report: MayEnforceReport): string {
+function enforcingPolicyYaml(report: MayEnforceReport): string {
   const { answer, namespace, heldBackBy } = report;
   const isDue =
     answer !== 'not known' && whyNotToEnforce(report) === null && needsOwnPolicy(namespace, heldBackBy);
@@ -133,15 +139,6 @@ export function mayEnforceHeadline(report: MayEnforceReport): string {
   const { answer, refused, lockouts, leftOutPolicies } = report;
   const { gaps } = ignoringRepeats(report.coverage);
   const where = placeOf(report);
-  if (answer === 'yes') {
-    const when =
-      gaps.length === 0 ? '' : ` in the time that was seen, which is all but ${formatLength(gaps)}`;
-    const but =
-      leftOutPolicies.length === 0
-        ? ''
-        : ` This answer leaves out ${countWithNoun(leftOutPolicies.length, 'policy', 'policies')}.`;
-    return `Yes: enforcing in ${where} would have rejected nobody${when}.${but}`;
-  }
   if (answer === 'no' && refused.length === 0)
     return `No: enforcing in ${where} would reject clients of ${countWithNoun(lockouts.length, 'lock')}.`;
   if (answer === 'no') {
@@ -149,16 +146,25 @@ export function mayEnforceHeadline(report: MayEnforceReport): string {
     const locks = countWithNoun(new Set(refused.map(({ lock }) => lock)).size, 'lock');
     return `No: enforcing in ${where} would have rejected ${writers} on ${locks}.`;
   }
-  return whyNotKnown(report)[0];
+  const [doubt] = report.doubts;
+  if (doubt !== undefined) return whyNotKnown(doubt, report)[0];
+  const when = gaps.length === 0 ? '' : ` in the time that was seen, which is all but ${formatLength(gaps)}`;
+  const but =
+    leftOutPolicies.length === 0
+      ? ''
+      : ` This answer leaves out ${countWithNoun(leftOutPolicies.length, 'policy', 'policies')}.`;
+  return `Yes: enforcing in ${where} would have rejected nobody${when}.${but}`;
 }
 
 function nextStep(report: MayEnforceReport): string {
   const { answer, heldBackBy } = report;
-  if (answer === 'no') return waysOn(report).join('\n');
-  const step =
-    answer === 'yes' && heldBackBy !== null ? howToEnforce(report, heldBackBy) : whyNotKnown(report)[1];
-  return isIdleNow(report)
-    ? `The present is not seen. Run \`lockwarden status\` to find out why.\n${step}`
+  const [doubt] = report.doubts;
+  if (answer === 'no') return stepsAfterNo(report).join('\n');
+  let step = '';
+  if (doubt !== undefined) step = whyNotKnown(doubt, report)[1];
+  else if (heldBackBy !== null) step = howToEnforce(report, heldBackBy);
+  return isDownOrSuspendedNow(report)
+    ? `The present is not seen. Run ${inlineStep`lockwarden status`} to find out why.\n${step}`
     : step;
 }
 
@@ -166,18 +172,18 @@ function nextStep(report: MayEnforceReport): string {
  * The next steps after a no. It offers both letting the writers pass and enforcing, because only the user knows whether a writer is a
  * thief.
  */
-function waysOn(report: MayEnforceReport): readonly string[] {
+function stepsAfterNo(report: MayEnforceReport): readonly string[] {
   const { refused, heldBackBy } = report;
   const repair =
     refused.length > 0
-      ? writerByWriter(report)
+      ? stepsForRejectedWriters(report)
       : 'If a client is honest, change it or the policy, and ask again.';
   if (heldBackBy === null) return [repair];
   const obstacle = whyNotToEnforce(report);
   if (obstacle !== null) return [repair, `Do not enforce yet: ${obstacle}.`];
-  const doubt = hasSeenEnough(report)
-    ? ''
-    : ' But too little was seen to rule out that it rejects honest clients too.';
+  const doubt = hasDoubtAbout(report.doubts, 'records')
+    ? ' But too little was seen to rule out that it rejects honest clients too.'
+    : '';
   return [
     repair,
     `If you want all of these writes rejected, enforcing does that.${doubt}`,
@@ -185,22 +191,17 @@ function waysOn(report: MayEnforceReport): readonly string[] {
   ];
 }
 
-function whyNotToEnforce({
-  lockouts,
-  unknownHolders,
-  namespaceExists,
-  answer,
-}: MayEnforceReport): string | null {
+function whyNotToEnforce({ lockouts, doubts, namespaceExists, answer }: MayEnforceReport): string | null {
   if (answer === 'no' && !namespaceExists) return 'the namespace does not exist';
   if (lockouts.some(({ isHolder }) => isHolder)) return 'a present holder could not be elected again';
-  return unknownHolders?.length === 0 ? null : 'not all present holders could be checked';
+  return hasDoubtAbout(doubts, 'holders') ? 'not all present holders could be checked' : null;
 }
 
 /**
  * Whether lockwarden is down or suspended at the end of the period. False for an excluded namespace, which is not seen however healthy
  * lockwarden is.
  */
-function isIdleNow({ coverage: { gaps, toMs }, namespace }: MayEnforceReport): boolean {
+function isDownOrSuspendedNow({ coverage: { gaps, toMs }, namespace }: MayEnforceReport): boolean {
   const last = gaps.at(-1);
   return (
     last?.toMs === toMs &&
@@ -211,23 +212,25 @@ function isIdleNow({ coverage: { gaps, toMs }, namespace }: MayEnforceReport): b
 
 function howToEnforce({ namespace, leftOutPolicies }: MayEnforceReport, heldBackBy: HeldBackBy): string {
   const { byDefault, policies, changes, note } = heldBackBy;
+  if (byDefault === null && policies.length === 0 && note !== undefined)
+    return `${printable(note)}\nAsk an administrator to run ${inlineStep`lockwarden status --enforcing`}.`;
   if (byDefault === null && policies.length === 0)
     return leftOutPolicies.length === 0
-      ? 'Enforcement is already on. `lockwarden status` shows whether it works.'
-      : 'Everything else is enforced already. Before you enforce what was left out, read its violations with `lockwarden review --cluster`.';
+      ? `Enforcement is already on. ${inlineStep`lockwarden status`} shows whether it works.`
+      : `Everything else is enforced already. Before you enforce what was left out, read its violations with ${inlineStep`lockwarden review --cluster`}.`;
   if (namespace !== null && isExcludedNamespace(namespace))
     return policies.length === 0
-      ? 'The policies for this namespace follow the default of the whole cluster. Ask about that with `lockwarden review --may-enforce`.'
+      ? `The policies for this namespace follow the default of the whole cluster. Ask about that with ${inlineStep`lockwarden review --may-enforce`}.`
       : `Do not enforce all locks of this namespace. For add-ons, see ${addOnsManual}. For the control plane, see policies/control-plane-guard.`;
   const first = note === undefined ? '' : `${printable(note)}\n`;
   if (!needsOwnPolicy(namespace, heldBackBy))
     return `${first}To enforce, ${printable(changes.join(', and '))}.`;
   const own = policies.filter(isLockPolicyName);
   const edit = own.length === 0 ? '' : `, and set \`enforcement: Deny\` in ${joinWords(own)}`;
-  return `To enforce, apply this policy with \`kubectl apply\`${printable(edit)}.`;
+  return `To enforce, save this policy, and apply it with ${inlineStep`kubectl apply -f FILE`}${printable(edit)}.`;
 }
 
-function writerByWriter({ refused, policies }: MayEnforceReport): string {
+function stepsForRejectedWriters({ refused, policies }: MayEnforceReport): string {
   return [
     'To see why, look at one writer at a time:',
     ...refused.slice(0, writersMax).map(showCommand),
@@ -243,7 +246,7 @@ function writerByWriter({ refused, policies }: MayEnforceReport): string {
 function showCommand({ reviewUid }: RejectedWrites): string {
   // The UID comes from an untrusted log, and the user will paste this command into a shell.
   const uid = /^[\w-]+$/.test(reviewUid) ? reviewUid : 'UID';
-  return `  lockwarden review show ${uid} --cluster`;
+  return `  ${shellStep`lockwarden review show ${uid} --cluster`}`;
 }
 
 /** Formats a time span, rounded down to its largest unit, such as `3h`. */

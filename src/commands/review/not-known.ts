@@ -1,13 +1,15 @@
 /** Says why `review --may-enforce` has no answer, and what to do about that. Pure. */
 import {
   describeCoverageGap,
-  gravestCauses,
+  causesThatHideWrites,
   type CoverageGap,
   type TimeCoverage,
 } from '../../features/summary/coverage.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { decidingGapOf, unseenShareMax } from './evidence.ts';
+import { summaryConfigMapName } from '../../webhook/replica/names.ts';
+import { unseenShareMax, type Doubt } from './evidence.ts';
 import type { MayEnforceReport } from './may-enforce.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 
@@ -18,48 +20,74 @@ export function placeOf({ namespace }: MayEnforceReport): string {
   return namespace === null ? 'this cluster' : `the namespace ${namespace}`;
 }
 
-/**
- * Picks the main reason why there is no answer, with the next step. What waiting cannot cure comes first, and then what needs the longest
- * wait.
- */
-export function whyNotKnown(report: MayEnforceReport): Reason {
-  const { coverage, unknownHolders, unwatched } = report;
+/** Words a doubt as the answer, with the next step. */
+export function whyNotKnown(doubt: Doubt, report: MayEnforceReport): Reason {
+  const { coverage, unwatched } = report;
   const where = placeOf(report);
-  if (!report.namespaceExists) return [`Not known: ${where} does not exist.`, 'Check the name after -n.'];
-  if (report.heldBackBy === null)
-    return [
-      'Not known: you may not read the policies.',
-      'Ask somebody who may list policies and namespaces.',
-    ];
-  if (unknownHolders === null)
-    return [
-      'Not known: the locks could not all be listed.',
-      'To check the holders, you must be able to list Leases, ConfigMaps and Endpoints.',
-    ];
-  const gap = decidingGapOf(coverage);
-  const changedMs = Math.max(...unwatched.map(({ since }) => Date.parse(since)));
-  if (gap !== null && gap.toMs >= changedMs)
-    return [`Not known yet: ${whyUnseen(gap, where)}.`, stepFor(gap, report)];
-  if (unwatched.length > 0)
-    return [
-      unwatched.some(({ policy }) => policy === leasesOnlyComponent)
-        ? 'Not known yet: for a part of the period, lockwarden checked only Leases.'
-        : `Not known yet: the policies in ${where} have changed during the period.`,
-      askAgain(coverage, changedMs),
-    ];
-  if (unknownHolders.length > 0)
-    return [
-      `Not known yet: ${countWithNoun(unknownHolders.length, 'holder')} could not be checked.`,
-      'Compare these holders with their policies yourself. If one does not fit an enforced policy, a restart may leave its lock without a leader.',
-    ];
-  return [
-    `Not known yet: no covered lock in ${where} has changed hands.`,
-    'Ask again after the next rollout of a program that elects a leader.',
-  ];
+  switch (doubt.kind) {
+    case 'NoNamespace':
+      return [`Not known: ${where} does not exist.`, 'Check the name after -n.'];
+    case 'UnreadPolicies':
+      return [
+        'Not known: you may not read the policies.',
+        'Ask somebody who may list policies and namespaces.',
+      ];
+    case 'UnreadLocks':
+      return [
+        'Not known: the locks could not all be listed.',
+        'To check the holders, you must be able to list Leases, ConfigMaps and Endpoints.',
+      ];
+    case 'UnreadSummary':
+      return [
+        'Not known: you may not read lockwarden’s summary.',
+        `Ask somebody who may get the ConfigMap ${summaryConfigMapName}.`,
+      ];
+    case 'UnreadLogs':
+      return [
+        'Not known: the log of a replica could not be read.',
+        `Ask again once ${inlineStep`lockwarden review --cluster`} can read all logs.`,
+      ];
+    case 'TooManyRecords':
+      return [
+        'Not known: there are too many records to check them all.',
+        report.namespace === null
+          ? 'Ask about one namespace at a time, with -n.'
+          : 'Ask about a shorter period, with --since.',
+      ];
+    case 'Gap':
+      return [`Not known yet: ${whyUnseen(doubt.gap, where)}.`, stepFor(doubt.gap, report)];
+    case 'NewChecks':
+      return [
+        unwatched.some(({ policy }) => policy === leasesOnlyComponent)
+          ? 'Not known yet: for a part of the period, lockwarden checked only Leases.'
+          : `Not known yet: the policies in ${where} have changed during the period.`,
+        askAgain(coverage, doubt.sinceMs),
+      ];
+    case 'StaleSummary':
+      return [
+        'Not known: no replica has saved its records lately, so lockwarden may not have been checking writes.',
+        `Run ${inlineStep`lockwarden status`} to find out why.`,
+      ];
+    case 'UnknownClocks':
+      return [
+        `Not known yet: ${doubt.locks.length === 1 ? 'the clock' : 'the clocks'} of ${countWithNoun(doubt.locks.length, 'holder')} could not be checked.`,
+        'Ask again. If the answer stays, compare each holder’s clock with the API server’s yourself: one that is behind may leave its lock without a leader.',
+      ];
+    case 'UnknownUsers':
+      return [
+        `Not known yet: ${countWithNoun(doubt.locks.length, 'holder')} could not be checked.`,
+        'Compare these holders with their policies yourself. If one does not fit an enforced policy, a restart may leave its lock without a leader.',
+      ];
+    case 'NoHandover':
+      return [
+        `Not known yet: no covered lock in ${where} has changed hands.`,
+        'Ask again after the next rollout of a program that elects a leader.',
+      ];
+  }
 }
 
 function whyUnseen(gap: CoverageGap, where: string): string {
-  return gravestCauses.includes(gap.cause)
+  return causesThatHideWrites.includes(gap.cause)
     ? `a gap may hide a theft, ${describeCoverageGap(gap)}`
     : `${where} was watched for less than ${100 * (1 - unseenShareMax)} % of the period`;
 }
@@ -71,27 +99,29 @@ function stepFor(gap: CoverageGap, { coverage, namespace }: MayEnforceReport): s
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
   const later = askAgain(coverage, toMs);
   return cause === 'Bypassed'
-    ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
-    : later + ifSleeping(gap, coverage);
+    ? `First look at the writes that bypassed lockwarden, with ${inlineStep`lockwarden diagnose -A`}. ${later}`
+    : later + adviceIfTurnedOff(gap, coverage);
 }
 
 const hourMs = 3_600_000;
-/** LIMIT: a shorter gap is no night, and a shorter time between two gaps is too little evidence. */
-const hoursMin = 4;
+/** LIMIT: a shorter gap does not suggest that the cluster was turned off for the night. */
+const nightHoursMin = 4;
+/** LIMIT: a shorter time between two gaps is too little evidence. */
+const sinceHoursMin = 4;
 
 /**
  * Advises a shorter `--since` if the gap looks as if the cluster was turned off, and is empty otherwise. A cluster that is off at night, or
  * at weekends, is never seen for a whole week.
  */
-function ifSleeping(gap: CoverageGap, { seen }: TimeCoverage): string {
-  const [before, ...after] = seen.slice(seen.findLastIndex(({ toMs }) => toMs <= gap.fromMs));
-  if (before === undefined || before.toMs > gap.fromMs || !['NoRecord', 'StandIn'].includes(gap.cause))
-    return '';
-  const sleptMs = (after[0]?.fromMs ?? gap.toMs) - before.toMs;
-  // An hour less, so that the question need not come in the last minute.
-  const hours =
-    Math.round(Math.max(...[before, ...after].map(({ fromMs, toMs }) => toMs - fromMs)) / hourMs) - 1;
-  if (Math.min(sleptMs / hourMs, hours) < hoursMin) return '';
+function adviceIfTurnedOff(gap: CoverageGap, { seen }: TimeCoverage): string {
+  const lastBefore = seen.findLast(({ toMs }) => toMs <= gap.fromMs);
+  if (lastBefore === undefined || !['NoRecord', 'StandIn'].includes(gap.cause)) return '';
+  const later = seen.slice(seen.indexOf(lastBefore) + 1);
+  const offMs = (later[0]?.fromMs ?? gap.toMs) - lastBefore.toMs;
+  const longestRunMs = Math.max(...[lastBefore, ...later].map(({ fromMs, toMs }) => toMs - fromMs));
+  // The advised period is an hour shorter than the run, so that the user need not ask in its last minute.
+  const hours = Math.round(longestRunMs / hourMs) - 1;
+  if (offMs < nightHoursMin * hourMs || hours < sinceHoursMin) return '';
   return ` If this cluster is turned off regularly, waiting does not help: after a rollout, ask in its last running hour with \`--since ${hours}h\`.`;
 }
 

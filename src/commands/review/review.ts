@@ -3,29 +3,28 @@ import { usageError } from '../../runtime/errors.ts';
 import { defaultLimit } from './limit.ts';
 import { keptEntriesMax } from '../../inspect/logs/newest.ts';
 import { parseLockArgument } from '../cli/lock-name.ts';
-import { processReviewIo, logSourcesOf, type ReviewIo } from '../cli/review-io.ts';
+import { resolveInCluster, logSourcesOf } from '../cli/review-io.ts';
 import type { ReviewCommandOptions } from './options.ts';
 import { createFilter } from './filter.ts';
 import { followViolations } from './follow.ts';
 import { listViolations } from './list.ts';
 import { answerMayEnforce } from './may-enforce-answer.ts';
+import type { CommandIo } from '../cli/io.ts';
 
 /**
  * Lists or follows the violations, or answers `--may-enforce`. Without `--fail-on` and `--may-enforce`, the exit code is 0 even if there
  * are rejections.
  */
-export async function runReviewCommand(
-  given: ReviewCommandOptions,
-  io: ReviewIo = processReviewIo(),
-): Promise<number> {
+export async function runReviewCommand(given: ReviewCommandOptions, io: CommandIo): Promise<number> {
   const options = withNamespaceOfLock(given);
   const { output } = options;
   if (options.mayEnforce === true) return answerMayEnforce(options, io);
   if (output === 'policies') throw usageError('-o policies needs --may-enforce, or `review show UID`');
   const limit = parseLimit(options.limit ?? defaultLimit);
-  const matches = createFilter(options, logSourcesOf(options), io);
-  if (!options.follow) return listViolations({ ...options, output }, matches, limit, io);
-  await followViolations({ ...options, output }, matches, io);
+  const sources = logSourcesOf(options, io);
+  const matches = createFilter(options, sources, io);
+  if (!options.follow) return listViolations({ ...options, output }, sources, matches, limit, io);
+  await followViolations(output, await resolveInCluster(sources, options, io), matches, io);
   return 0;
 }
 

@@ -5,13 +5,13 @@ import { isAppointment, mayNameAnother, type HolderWrite } from '../../inspect/l
 import { loggedLockKey, type LoggedHolderChange, type LoggedLockName } from '../../inspect/logs/entry.ts';
 import { keptEntriesMax } from '../../inspect/logs/newest.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { loggedRequesterOf } from '../../features/enforcing/requirements.ts';
+import { loggedRequesterOf } from '../../enforcing/requirements.ts';
 
 export class SeenClients {
   readonly #lastByUser = new Map<string, LoggedHolderChange>();
   readonly #takenByIdentity = new Map<string, LoggedHolderChange>();
-  readonly #elected = new Map<string, Map<string, HolderWrite>>();
-  readonly #ended = new Map<string, LoggedHolderChange>();
+  readonly #takersByLock = new Map<string, Map<string, HolderWrite>>();
+  readonly #lastEndByLock = new Map<string, LoggedHolderChange>();
   readonly #durations = new Map<string, { readonly atMs: number; readonly ms: number | null }>();
 
   /** How each user last took each lock, and last freed it. Earlier writes may come from a version that has been replaced. */
@@ -19,13 +19,18 @@ export class SeenClients {
     return [...this.#lastByUser.values()];
   }
 
+  /** Whether `lastChanges` may have lost its oldest entries. */
+  get isFull(): boolean {
+    return this.#lastByUser.size >= keptEntriesMax;
+  }
+
   addChange(change: LoggedHolderChange): void {
     const { record, atMs } = change;
     const { holder, newHolder, requester, leaseDurationMs } = record;
     keepNewest(this.#lastByUser, keyOf(record, requester, newHolder === null), change);
     if (newHolder !== null) keepNewest(this.#takenByIdentity, keyOf(record, newHolder), change);
-    if (newHolder !== null && !isEarly(change)) {
-      const byUser = this.#elected.get(keyOf(record)) ?? new Map<string, HolderWrite>();
+    if (newHolder !== null && !isEarlyTakeover(change)) {
+      const byUser = this.#takersByLock.get(keyOf(record)) ?? new Map<string, HolderWrite>();
       const write = {
         requester,
         pod: record.pod,
@@ -34,23 +39,22 @@ export class SeenClients {
       };
       // A user stays elected, even if it later writes another's identity.
       byUser.set(JSON.stringify([requester, mayNameAnother(write)]), write);
-      setInLruMap(this.#elected, keyOf(record), byUser, keptEntriesMax);
+      setInLruMap(this.#takersByLock, keyOf(record), byUser, keptEntriesMax);
     }
-    if (holder !== null) keepNewest(this.#ended, keyOf(record), change);
-    // A line has the lease of the holder that it replaces.
+    if (holder !== null) keepNewest(this.#lastEndByLock, keyOf(record), change);
+    // The lease duration in a logged change is that of the previous holder.
     if (holder !== null) keepNewest(this.#durations, keyOf(record, holder), { atMs, ms: leaseDurationMs });
   }
 
+  /** Notes the lease duration of a present holder. It counts as newer than any logged one. */
   addHolder(lock: LockRef, { holder, leaseDurationMs }: LockRecord): void {
-    keepNewest(this.#durations, keyOf({ ...lock, lockKind: lock.kind }, holder), {
-      atMs: Infinity,
-      ms: leaseDurationMs,
-    });
+    const key = keyOf({ ...lock, lockKind: lock.kind }, holder);
+    keepNewest(this.#durations, key, { atMs: Infinity, ms: leaseDurationMs });
   }
 
   /** How users last wrote a holder into the lock when it was free or expired. */
   takersOf(lock: LoggedLockName): readonly HolderWrite[] {
-    return [...(this.#elected.get(keyOf(lock))?.values() ?? [])];
+    return [...(this.#takersByLock.get(keyOf(lock))?.values() ?? [])];
   }
 
   /** The users that took the lock for themselves when it was free or expired. `pods` are known to have held it, perhaps before the log. */
@@ -61,7 +65,7 @@ export class SeenClients {
   }
 
   hasChangedHands(lock: LockRef): boolean {
-    return this.#ended.has(keyOf({ ...lock, lockKind: lock.kind }));
+    return this.#lastEndByLock.has(keyOf({ ...lock, lockKind: lock.kind }));
   }
 
   durationMsOf(lock: LoggedLockName, identity: string | null): number | null {
@@ -78,7 +82,9 @@ export class SeenClients {
   }
 }
 
-function isEarly({ record: { transition, elapsedMaxMs, leaseDurationMs } }: LoggedHolderChange): boolean {
+function isEarlyTakeover({
+  record: { transition, elapsedMaxMs, leaseDurationMs },
+}: LoggedHolderChange): boolean {
   const leftMs = (leaseDurationMs ?? 0) - (elapsedMaxMs ?? Infinity);
   return transition === 'takeover' && leftMs > builtInDefaults.toleranceMs;
 }

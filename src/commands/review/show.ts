@@ -6,14 +6,9 @@ import { priceOfMilderRule, priceOfTolerance } from '../../inspect/locks/proposa
 import { formatData } from '../../text/print/data.ts';
 import { createTextStyler, supportsColour } from '../../text/print/terminal.ts';
 import { capitalised } from '../../text/print/words.ts';
-import {
-  processReviewIo,
-  printingCaveats,
-  locateLogSources,
-  type ReviewIo,
-  type SourceFlags,
-} from '../cli/review-io.ts';
+import { withCaveatsPrinted, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
 import { wrapText } from '../cli/wrap.ts';
+import type { CommandIo } from '../cli/io.ts';
 
 export interface ReviewShowOptions extends SourceFlags {
   readonly uid: string;
@@ -23,7 +18,7 @@ export interface ReviewShowOptions extends SourceFlags {
 /** LIMIT: eight characters of a UID tell a whole night's rejections apart, but four are accepted to save typing. */
 const uidLengthMin = 4;
 /** LIMIT: the left column fits the longest title and two spaces. */
-const margin = 11;
+const titleWidth = 11;
 /** LIMIT: shorter lines are hard to read. */
 const lineMin = 30;
 /** LIMIT: longer lines are hard to read. */
@@ -33,10 +28,7 @@ const lineMax = 110;
  * Prints the explanation of one rejection, or the policy that would allow its write.
  * @throws LockwardenError unless exactly one logged UID starts with `options.uid`
  */
-export async function runReviewShowCommand(
-  options: ReviewShowOptions,
-  io: ReviewIo = processReviewIo(),
-): Promise<number> {
+export async function runReviewShowCommand(options: ReviewShowOptions, io: CommandIo): Promise<number> {
   const { uid, output } = options;
   if (uid.length < uidLengthMin) {
     const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
@@ -44,8 +36,8 @@ export async function runReviewShowCommand(
   }
   const { rejection, ofLock, losses, ...wayOut } = await findRejectionByUid(
     uid,
-    await locateLogSources(options),
-    printingCaveats(io),
+    await locateLogSources(options, io),
+    withCaveatsPrinted(io),
   );
   const found = { ...explainRejection(rejection, ofLock, losses), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
@@ -69,12 +61,12 @@ function wayOutText({ wayOut, note }: Pick<RejectionWithRemedy, 'wayOut' | 'note
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';
 }
 
-function renderStory({ headline, chapters }: RejectionExplanation, { stdout, env }: ReviewIo): string {
+function renderStory({ headline, chapters }: RejectionExplanation, { stdout, env }: CommandIo): string {
   const paint = createTextStyler(supportsColour(stdout, env));
-  const width = Math.max(lineMin, Math.min(lineMax, (stdout.columns ?? 100) - margin));
+  const width = Math.max(lineMin, Math.min(lineMax, (stdout.columns ?? 100) - titleWidth));
   const blocks = chapters.map(({ title, sentences, lines = [] }) => {
     const body = [...wrapText(sentences.join(' '), width), ...lines.map((line) => `  ${line}`)];
-    return paint('bold', title.padEnd(margin)) + body.join(`\n${' '.repeat(margin)}`);
+    return paint('bold', title.padEnd(titleWidth)) + body.join(`\n${' '.repeat(titleWidth)}`);
   });
   return `${paint('bold', headline)}\n\n${blocks.join('\n')}\n`;
 }

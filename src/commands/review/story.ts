@@ -1,11 +1,11 @@
 /** Explains one rejected write to an on-call engineer, from the log entries about its lock. Pure. */
-import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
+import { sharedIdentityRemedy } from '../../diagnosis/warnings/shared-identity.ts';
 import { textAt } from '../../core/locks/json.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { reasonDescriptions, remedyForReason } from '../../core/reasons.ts';
 import { formatTimeSpan as duration } from '../../core/time/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
-import { quoteForShell } from '../../text/print/shell.ts';
+import { inlineStep, quotedStepNote, shellStep } from '../../text/print/advice.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { clauseTexts } from '../../core/clauses.ts';
 import {
@@ -21,9 +21,9 @@ import {
   isReplayed,
   describeOutcome,
   shortUsername,
-  strangerBehind,
+  userWhoFreedLock,
 } from '../../inspect/logs/rejections.ts';
-import type { LockLoss } from '../../features/diagnosis/evidence.ts';
+import type { LockLoss } from '../../diagnosis/evidence/evidence.ts';
 import { outcomesOf, type LoggedWrite } from '../../inspect/logs/outcomes.ts';
 import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
@@ -36,7 +36,7 @@ export interface RejectionExplanation {
 }
 
 interface Chapter {
-  readonly title: string;
+  readonly title: 'Who' | 'Tried' | 'Held by' | 'Evidence' | 'Rule' | 'Policy' | 'How often' | 'Next';
   readonly sentences: readonly string[];
   readonly lines?: readonly string[];
 }
@@ -84,7 +84,7 @@ function* writer({ record, isRepaired }: LoggedViolation): Iterable<string> {
   else if (pod === null) yield `The write came from ${user}; its token named no pod.`;
   else
     yield `The write came from the pod ${quoteUntrustedText(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
-  if (isReplayed(record)) yield '`lockwarden replay` checked it afterwards.';
+  if (isReplayed(record)) yield `${inlineStep`lockwarden replay`} checked it afterwards.`;
   else if (instance !== '') yield `The replica ${quoteUntrustedText(instance)} checked it.`;
 }
 
@@ -136,10 +136,8 @@ function heldSince(holder: string, atMs: number, { spans }: LockTimeline): strin
 }
 
 function nextChange(atMs: number, outcomes: readonly LoggedWrite[]): string {
-  const { entry: next, doubt } =
-    outcomes.find(
-      (each) => each.entry.kind === 'change' && each.atMs > atMs && each.doubt !== 'contradicted',
-    ) ?? {};
+  const laterChanges = outcomes.filter((each) => each.entry.kind === 'change' && each.atMs > atMs);
+  const { entry: next, doubt } = laterChanges.find((each) => each.doubt !== 'contradicted') ?? {};
   if (next?.kind !== 'change') return 'The logs show no later change of holder.';
   const when = `${duration(next.atMs - atMs)} later, at ${formatRfc3339Seconds(next.atMs)}`;
   if (doubt === 'raced') return `${when}, several writers raced for the lock.`;
@@ -183,11 +181,12 @@ function* rule({ record }: LoggedViolation): Iterable<string> {
   const { reason, alsoViolated, detail } = record;
   yield `${reason}: ${textAt(reasonDescriptions, reason) || 'not known to this version'}.`;
   const clause = textAt(clauseTexts, record.rule);
-  if (clause !== '') yield `docs/semantics.md, ${record.rule}: “${clause}”`;
+  if (clause !== '') yield `docs/reference/rules.md, ${record.rule}: “${clause}”`;
   if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
   if (detail === '') return;
   if (record.enforcement === 'Audit') yield `The record says: ${detail}`;
   else yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
+  yield* quotedStepNote();
 }
 
 function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): Iterable<string> {
@@ -204,7 +203,7 @@ function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): I
 
 function advice(rejection: LoggedViolation, entries: readonly LockLogEntry[]): readonly string[] {
   const { record } = rejection;
-  const stranger = strangerBehind(rejection, entries);
+  const stranger = userWhoFreedLock(rejection, entries);
   if (stranger !== null)
     return [
       `This standby only had to wait: ${shortUsername(stranger)} had deleted or emptied the lock while it was held.`,
@@ -219,8 +218,8 @@ function advice(rejection: LoggedViolation, entries: readonly LockLogEntry[]): r
 }
 
 function* commands({ record: { lockKind, name, namespace } }: LoggedViolation): Iterable<string> {
-  const lock = `${quoteForShell(`${lockKind.toLowerCase()}/${name}`)} -n ${quoteForShell(namespace)}`;
-  yield `lockwarden explain ${lock}`;
-  yield `lockwarden review timeline ${lock} --cluster`;
-  yield `kubectl get ${lock} -o yaml --show-managed-fields`;
+  const lock = [`${lockKind.toLowerCase()}/${name}`, '-n', namespace];
+  yield shellStep`lockwarden explain ${lock}`;
+  yield shellStep`lockwarden review timeline ${lock} --cluster`;
+  yield shellStep`kubectl get ${lock} -o yaml --show-managed-fields`;
 }

@@ -2,8 +2,8 @@
 import { lockKinds } from '../../core/lock.ts';
 import { isViolationReason, type ViolationReason } from '../../core/reasons.ts';
 import { builtInDefaults, responsiblePolicyFor } from '../../core/settings.ts';
-import { enforcedLockOf, policiesHashOf } from '../../features/enforcing/enforced.ts';
-import { askedBy, type EnforcedLock } from '../../features/enforcing/requirements.ts';
+import { enforcedLockOf, policiesHashOf } from '../../enforcing/enforced.ts';
+import { requiredReasonsOf, type EnforcedLock } from '../../enforcing/requirements.ts';
 import { afterDeletion } from '../../features/summary/notes.ts';
 import type { SummaryNote } from '../../features/summary/summary.ts';
 import { requirements } from '../../policy/values.ts';
@@ -51,7 +51,9 @@ function stricterPolicyIn(
   return null;
 }
 
+/** Whether the lock's rule is set to Deny. A rule that checks a policy's requirement rejects only if the settings impose that. */
 function rejects(lock: EnforcedLock | null, rule: ViolationReason): boolean {
   if (lock?.settings.enforcement[rule] !== 'Deny') return false;
-  return !requirements.some(({ reason }) => reason === rule) || askedBy(lock.settings).includes(rule);
+  const isRequirement = requirements.some(({ reason }) => reason === rule);
+  return !isRequirement || requiredReasonsOf(lock.settings).includes(rule);
 }

@@ -5,8 +5,8 @@
  */
 import type { LockRef } from '../../core/lock.ts';
 import { jsonValueAt } from '../../core/locks/json.ts';
-import { msOf } from '../../inspect/cluster/policy-age.ts';
-import { forEachListed } from '../../inspect/cluster/read.ts';
+import { msOf } from '../../inspect/cluster/snapshot/policy-age.ts';
+import { forEachListed } from '../../inspect/cluster/reading/read.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { ObjectMeta } from '../../kube-client/objects.ts';
 import { namespaces } from '../../kube-client/resources.ts';
@@ -74,24 +74,21 @@ function unwatchedIn(
 ): readonly UnwatchedScope[] {
   const sinceMs = (policy: Policy): number =>
     Math.max(changes.get(describePolicy(policy.ref)) ?? 0, selectedSinceMs(policy, metadata));
-  const dueMs = Math.max(fromMs, msOf(metadata.creationTimestamp)) + slackMs;
+  const inTimeUntilMs = Math.max(fromMs, msOf(metadata.creationTimestamp)) + slackMs;
   const all = policiesIn(store, namespace).toSorted((a, b) => sinceMs(a) - sinceMs(b));
-  const shared = new Map<string, EffectivePolicy>();
+  const cache = new Map<string, EffectivePolicy>();
   return all.flatMap((policy) => {
-    if (sinceMs(policy) <= dueMs) return [];
+    if (sinceMs(policy) <= inTimeUntilMs) return [];
     const older = all.filter((each) => sinceMs(each) < sinceMs(policy));
-    for (const lock of exampleLocks(
-      namespace,
-      policy.scope.kinds,
-      policy.spec.match?.names ?? ['*'],
-      older,
-    )) {
-      const under = (some: readonly Policy[]) => store.resolveAmong(lock, some, shared);
+    const patterns = policy.spec.match?.names ?? ['*'];
+    for (const lock of exampleLocks(namespace, policy.scope.kinds, patterns, older)) {
+      const under = (some: readonly Policy[]) => store.resolveAmong(lock, some, cache);
       const then = under(older);
       const adds = addedChecks(then, under([...older, policy]));
+      // A newer policy may have removed the added checks again.
       if (adds === null || addedChecks(then, under(all)) === null) continue;
       const rules = Object.values(enforcing.enforcedFor(lock)?.settings.enforcement ?? {});
-      // Renewals are inspected for a whole namespace, even if this lock stays mild.
+      // Renewals are inspected for a whole namespace, even if no rule would reject a write to this lock.
       if (adds === inspectedRenewals || rules.includes('Deny'))
         return {
           policy: describePolicy(policy.ref),

@@ -4,9 +4,9 @@ import { parseServeConfig, type RawServeFlags } from '../../webhook/replica/conf
 import { processStopLogMessage } from '../../webhook/log/record.ts';
 import { Server } from '../../webhook/server.ts';
 import { createBufferedLogger } from '../../webhook/log/logger.ts';
-import { createMetrics } from '../../webhook/metrics/metrics.ts';
 import { hasMissedSigterm, listenForShutdown } from '../cli/signals.ts';
-import { addFeatures } from '../../features/all.ts';
+import { addFeatures } from './features.ts';
+import { Metrics } from '../../webhook/metrics/metrics.ts';
 
 const standardOutput = 1;
 /** LIMIT: after shutdown, standard error has this long to drain before the exit is forced. The log is already flushed by then. */
@@ -16,7 +16,7 @@ const lingerMs = 250;
 export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const config = parseServeConfig(options);
   const clock = systemClock();
-  const metrics = createMetrics(clock, { processMetrics: true });
+  const metrics = new Metrics(clock).addProcessMetrics();
   const logging = createBufferedLogger({
     level: config.logLevel,
     fd: standardOutput,
@@ -31,12 +31,12 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
       console.error('lockwarden: SIGTERM arrived while the program loaded, so the replica does not start');
       return 0;
     }
-    const { first, second } = listenForShutdown();
+    const { first: firstSignal, second: secondSignal } = listenForShutdown();
     try {
-      const signal = await Promise.race([server.start().then(() => first), first]);
+      const signal = await Promise.race([server.start().then(() => firstSignal), firstSignal]);
       log.info({ signal }, 'stopping');
     } finally {
-      void second.then(() => server.stop());
+      void secondSignal.then(() => server.stop());
       await server.stop();
     }
     log.info({}, processStopLogMessage);

@@ -5,18 +5,18 @@
 import { untilAborted } from '../../runtime/ports.ts';
 import { systemClock } from '../../runtime/clock.ts';
 import type { RawServeFlags } from '../../webhook/replica/config.ts';
-import { misusedFlagError } from '../../runtime/errors.ts';
+import { FlagError, misusedFlagError } from '../../runtime/errors.ts';
 import { findLocalAddress } from '../../kube-client/local-address.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { lockName, lockwardenNamespace, readmeHolder } from './demo/cluster.ts';
 import { lockwardenCommandLine, runDemo } from './demo/embedded.ts';
-import { processReviewIo } from '../cli/review-io.ts';
 import { serveUi } from '../ui/server.ts';
 import { runServeCommand } from '../serve/serve.ts';
 import { abortOnSignal } from '../cli/signals.ts';
 import { setAdviceTarget } from '../../text/print/advice.ts';
+import { processIo } from '../cli/io.ts';
 
 interface StartCommandOptions extends RawServeFlags {
   readonly once: boolean;
@@ -26,7 +26,11 @@ interface StartCommandOptions extends RawServeFlags {
 export async function runStartCommand(options: StartCommandOptions): Promise<number> {
   if (options.kubeconfig === undefined) return startEmbedded(options);
   if (options.once)
-    throw misusedFlagError('--once', 'it needs the embedded cluster, so leave out --kubeconfig');
+    throw new FlagError(
+      'UsageInvalid',
+      (nameOf) =>
+        `--once cannot be used like this: it needs the embedded cluster, so leave out ${nameOf('--kubeconfig')}`,
+    );
   if (options.webhookUrl !== undefined) return runServeCommand(options);
   const webhookUrl = await urlFor(options.kubeconfig, options);
   console.error(
@@ -42,10 +46,9 @@ async function urlFor(file: string, { context, port }: StartCommandOptions): Pro
 }
 
 async function startEmbedded({ once, context, webhookUrl }: StartCommandOptions): Promise<number> {
-  if (context !== undefined)
-    throw misusedFlagError('--context', 'it needs --kubeconfig, which names the cluster to protect');
-  if (webhookUrl !== undefined)
-    throw misusedFlagError('--webhook-url', 'it needs --kubeconfig, which names the cluster to protect');
+  const why = 'it needs --kubeconfig, which names the cluster to protect';
+  if (context !== undefined) throw misusedFlagError('--context', why);
+  if (webhookUrl !== undefined) throw misusedFlagError('--webhook-url', why);
   const signal = abortOnSignal();
   try {
     await runDemo({
@@ -60,10 +63,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartCommandOptions)
           return;
         }
         setAdviceTarget({ kubeconfig });
-        const page = await serveUi(
-          { kubeconfig, files: [], lockwardenNamespace, port: '0' },
-          processReviewIo(),
-        );
+        const page = await serveUi({ kubeconfig, files: [], lockwardenNamespace, port: '0' }, processIo());
         console.log(nextSteps(kubeconfig, logFile, page.url));
         await untilAborted(ending);
         await page.stop();
@@ -87,7 +87,7 @@ Paste this into a second terminal:
   export KUBECONFIG=${quoteForShell(kubeconfig)}
   alias lockwarden=${quoteForShell(lockwardenCommandLine().map(quoteForShell).join(' '))}
 
-Then see who leads, what was rejected, and why leaders were lost (docs/first-steps.md has more):
+Then see who leads, what was rejected, and why leaders were lost (README.md#use-it has more):
   lockwarden locks -A
   lockwarden review --cluster
   lockwarden diagnose -n demo

@@ -1,9 +1,10 @@
 /** Decides whether `status` offers the component `add-ons`, and words that for the tool that manages the installation. Pure. */
-import { foundOrNull } from '../../inspect/cluster/installation.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import type { ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
-import { ownerOf, sourceOf } from '../../kube-client/owner.ts';
+import type { ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
+import { ownerOf } from '../../kube-client/owner.ts';
 import { addOnPolicy, addOnsManual, isAddOnLock } from '../../policy/add-ons.ts';
+import { inlineStep } from '../../text/print/advice.ts';
+import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
 
 /** The lines that advise the component `add-ons`, for a cluster with excluded locks of add-ons. Empty if it could do harm. */
 export function addOnOffer(
@@ -21,7 +22,7 @@ export function addOnOffer(
   return [
     `to cover their locks, read ${addOnsManual}, and then`,
     owner === null
-      ? 'run `lockwarden install --component add-ons`, with the version that you installed'
-      : `add the component add-ons (the Helm value addOns) to ${sourceOf(owner)}`,
+      ? `run ${inlineStep`lockwarden install --component add-ons`}, with the version that you installed`
+      : `add the component add-ons (the Helm value addOns) to ${owner.source}`,
   ];
 }

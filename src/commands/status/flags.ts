@@ -5,7 +5,7 @@ Examples:
   lockwarden status
   lockwarden status -o json | jq .protected
   Whether the locks of one team are protected:
-    lockwarden status -n team
+    lockwarden status -n team --enforcing
   After an installation or an upgrade:
     lockwarden status --wait --timeout 2m
   After the step from audit to enforcement:
@@ -13,8 +13,11 @@ Examples:
 
 A cluster is protected while thefts of locks are rejected. This command stores nothing.
 
-If -n names a team’s namespace, the command shows the locks there. It then exits with 1 only if lockwarden does not work, or keeps one of
-those locks without a leader. With --wait, --enforcing, -o json or -o yaml, -n must name lockwarden’s own namespace.
+--enforcing checks that the installation and the policies reject thefts. It also passes if a lock is only partly protected because of its
+holder, such as one whose pod is not known. A theft in two steps can take that lock. \`.protected\` in JSON is then false.
+
+If -n names a team’s namespace, the answer, --enforcing and --wait are about the locks there. If you may not read lockwarden’s own
+objects, the command tries an early takeover of each lock as a dry run, and --enforcing checks only that.
 
 Exit codes:
   0  the API servers call lockwarden, even if it only records violations or warns
@@ -30,7 +33,7 @@ Exit codes:
      - the API servers’ clocks differ
      - a request of this command fails
      - --wait times out, or --enforcing is not met
-  2  wrong usage`;
+  2  wrong usage, or the namespace after -n does not exist`;
 
 export function addStatusCommand(program: CliCommand): void {
   program
@@ -41,7 +44,7 @@ export function addStatusCommand(program: CliCommand): void {
     .option('-A, --all-namespaces', 'the whole cluster, even with -n; this is the default')
     .outputFlag('table', 'json', 'yaml')
     .option('--wait', 'wait until an API server calls lockwarden', false)
-    .option('--enforcing', 'fail unless thefts are rejected; with --wait, wait for that', false)
+    .option('--enforcing', 'fail unless early takeovers are rejected; with --wait, wait for that', false)
     .option('--timeout <duration>', 'with --wait: give up after this time', '5m')
     .addHelpText('after', statusHelp)
     .runs(async () => (await import('./status.ts')).runStatusCommand);

@@ -4,77 +4,122 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { leases } from '../../kube-client/resources.ts';
 import { caSecretLocation } from '../../certificates/secret-store.ts';
 import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
-import { readConfinement } from '../../inspect/cluster/account.ts';
-import { checkApiServers } from '../../inspect/cluster/api-servers.ts';
-import { assessCluster } from '../../inspect/cluster/assessment.ts';
-import { ignoresPolicies, tryReplicaReport } from '../../inspect/cluster/health-objects.ts';
-import { isStartingOrDown, liveReplicaReports } from '../../inspect/cluster/health.ts';
-import { findLeftOverEntry } from '../../inspect/cluster/left-over-entry.ts';
-import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
+import { readConfinement } from '../../inspect/cluster/reading/account.ts';
+import { checkApiServers } from '../../inspect/cluster/reading/api-servers.ts';
+import { assessCluster } from '../../inspect/cluster/checks/assessment.ts';
+import { ignoresPolicies, tryReplicaReport } from '../../inspect/cluster/reading/health-objects.ts';
+import { isStartingOrDown, liveReplicaReports } from '../../inspect/cluster/snapshot/health/health.ts';
+import { findLeftOverEntry } from '../../inspect/cluster/reading/left-over-entry.ts';
+import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
 import {
   completeSnapshot,
   readHealthSnapshot,
   readLockDetails,
   withNoPods,
   withPodFailure,
-} from '../../inspect/cluster/read-cluster.ts';
-import { readBudgetNote, readClosedPort, readFlowControlNote } from '../../inspect/cluster/read-fit.ts';
-import { nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
-import { ClusterReader } from '../../inspect/cluster/reading.ts';
-import { replicasWithoutToken } from '../../inspect/cluster/rejected-tokens.ts';
-import { readPodFailure } from '../../inspect/cluster/rollout.ts';
-import { withHealth, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
-import { readTokenRepair } from '../../inspect/cluster/token-repair.ts';
+} from '../../inspect/cluster/reading/read-cluster.ts';
+import {
+  readBudgetNote,
+  readClosedPort,
+  readFlowControlNote,
+} from '../../inspect/cluster/reading/read-fit.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import { readPodTrouble } from '../../inspect/cluster/reading/rollout.ts';
+import {
+  firstReadFailure,
+  withHealth,
+  type ClusterSnapshot,
+} from '../../inspect/cluster/snapshot/snapshot.ts';
+import { lockKinds } from '../../core/lock.ts';
+import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
+import { needsTrial } from '../../inspect/cluster/checks/trial-verdict.ts';
+import { runTrials } from '../../inspect/cluster/reading/trials.ts';
+import { omitNamespaceFromAdvice } from '../../text/print/advice.ts';
+import { requireTeamNamespace } from './subject.ts';
 import { clusterStatusOf, type StatusReport } from './report.ts';
 import { readSeenHeartbeats, readStandInWait, isStandInUnverified } from './stand-in-wait.ts';
+import { readTokenRepair } from '../../inspect/cluster/reading/read-token-repair.ts';
+import { nullOnKubeError } from '../../kube-client/errors.ts';
+import { replicasWithoutToken } from '../../inspect/cluster/checks/token-repair.ts';
+
+type StatusScope = ReadScope & { readonly config?: KubeConfig };
+
+/** The report of `status`, with the snapshot from which it is made. */
+export interface StatusReading {
+  readonly snapshot: ClusterSnapshot;
+  readonly report: StatusReport;
+}
 
 /**
  * Reads the locks and lockwarden's own objects, and builds the report.
  * @param scope with `config`, lockwarden's account is tested too
- * @param fallback the namespace whose locks are shown if the user may not list the requested ones
+ * @param fallback the namespace whose locks are shown if the user may not list those of the cluster
  * @param isThorough whether to look for all the problems that `lockwarden locks` finds, which is too costly for a poll
- * @throws KubeError if the API server does not answer
+ * @throws KubeError if the API server does not answer, or LockwardenError if a team's namespace may be misspelt
  */
-export async function readStatusReport(
-  scope: ReadScope & { readonly config?: KubeConfig },
+export async function readStatus(
+  scope: StatusScope,
   fallback: string | null = null,
   { isThorough = true } = {},
-): Promise<StatusReport> {
+): Promise<StatusReading> {
   const reading = await ClusterReader.begin(scope);
   const { client, clock, ownNamespace } = reading;
   const loader = new LockLoader(reading);
-  const error = await loader.list(reading);
-  if (error !== null && error.kind !== 'forbidden') throw error;
-  if (error !== null) {
-    // One warning replaces those about each kind of lock.
-    reading.takeLimits();
-    reading.note('locks are left out', error);
-    reading.namespace = fallback ?? scope.namespace;
-    if (fallback !== null) await loader.list(reading);
-  }
+  const narrowed = await listLocks(reading, loader, fallback);
   const parts = await readLockDetails(reading, loader, { isThorough });
   const unread = 'the certificates are not known';
-  const [secret, lease, ownFindings, podFailure, account] = await Promise.all([
+  const [secret, lease, apiServerCheck, podTrouble, account] = await Promise.all([
     reading.object(unread, caSecretLocation(ownNamespace)),
     reading.object(unread, { ...leases, namespace: ownNamespace, name: ownElectionLeaseName }),
     checkApiServers(client, ownNamespace, clock),
     // No verdict depends on this, so a failed read is not reported.
-    isThorough ? nullOnKubeError(readPodFailure(client, ownNamespace)) : null,
+    isThorough ? nullOnKubeError(readPodTrouble(client, ownNamespace)) : null,
     scope.config && readConfinement(reading, scope.config),
   ]);
-  const snapshot = await completeSnapshot(reading, loader, parts, ownFindings);
-  const hasAllLocks = error === null && snapshot.hasAllLocks;
+  const snapshot = await completeSnapshot(reading, loader, parts, apiServerCheck);
   const leftOver = snapshot.own.obstacle && (await nullOnKubeError(findLeftOverEntry(client)));
   const objects = {
     ...snapshot.objects,
-    ...(podFailure !== null && { podFailure }),
+    ...podTrouble,
     ...(account && { account }),
     ...(leftOver !== null && { leftOver }),
   };
-  const asked = await withAskedStandIn(scope, { ...snapshot, objects, hasAllLocks });
-  const explained = await withNoPods(client, await withCauseOfSilence(client, asked));
-  const report = clusterStatusOf(await withTokenRepair(client, explained), { secret, lease });
-  return isThorough ? withClusterNotes(client, report) : report;
+  const tested = await withStandInTest(scope, { ...snapshot, objects, ...narrowed });
+  const explained = await withNoPods(client, await withCauseOfSilence(client, tested));
+  const whole = await withTrials(client, await withTokenRepair(client, explained));
+  // The advice leaves out a `-n` that has no installation. A poll keeps it, because lockwarden may yet be installed there.
+  if (isThorough && ['Elsewhere', 'NotInstalled'].includes(whole.own.state)) omitNamespaceFromAdvice();
+  const report = clusterStatusOf(whole, { secret, lease });
+  const hasNotes = isThorough && !reading.isOfTeam;
+  return { snapshot: whole, report: hasNotes ? await withClusterNotes(client, report) : report };
+}
+
+/** Lists the locks. If it has to fall back on one namespace, it resolves to the part of a snapshot that says so. */
+async function listLocks(
+  reading: ClusterReader,
+  loader: LockLoader,
+  fallback: string | null,
+): Promise<Partial<Pick<ClusterSnapshot, 'lockList'>>> {
+  const error = await loader.list(reading);
+  if (error !== null && error.kind !== 'forbidden') throw error;
+  if (reading.isOfTeam && loader.locks.size === 0) await requireTeamNamespace(reading, error);
+  if (error === null) return {};
+  // One warning replaces those about each kind of lock.
+  reading.takeLimits();
+  reading.note('locks are left out', error);
+  reading.namespace = fallback ?? reading.namespace;
+  if (fallback !== null) await loader.list(reading);
+  return { lockList: { kind: 'incomplete', kinds: lockKinds, cause: 'denied' } };
+}
+
+/** Adds a team's dry runs, if the user may not read what the protection depends on. */
+async function withTrials(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
+  const { team, own, context } = snapshot;
+  if (team === undefined || own.doubt?.kind !== 'Denied') return snapshot;
+  const locks = lockRowsOf(snapshot).filter(needsTrial);
+  const trials = await runTrials(client, team.namespace, locks, context.policies.store);
+  return { ...snapshot, team: { ...team, trials } };
 }
 
 async function withClusterNotes(client: KubeClient, report: StatusReport): Promise<StatusReport> {
@@ -96,7 +141,8 @@ async function withTokenRepair(client: KubeClient, snapshot: ClusterSnapshot): P
   return tokenRepair === null ? snapshot : { ...snapshot, objects: { ...objects, tokenRepair } };
 }
 
-async function withAskedStandIn(scope: ReadScope, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
+/** Adds what dry runs show about the stand-in: whether it sees the heartbeat, and whether the API server applies admission policies. */
+async function withStandInTest(scope: ReadScope, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
   const { own, objects } = snapshot;
   const isInDoubt = async () => isStandInUnverified(await readSeenHeartbeats(scope, objects), objects);
   // Test twice: even a healthy API server's cache lags just after a renewal.
@@ -109,27 +155,33 @@ async function withAskedStandIn(scope: ReadScope, snapshot: ClusterSnapshot): Pr
 /** If no replica has written a report, looks for what blocks that write, or the way to the API server. */
 async function withCauseOfSilence(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
   const { own, objects } = snapshot;
-  const isMute = isStartingOrDown(own) && own.failures.length + liveReplicaReports(objects).length === 0;
-  if (!isMute) return snapshot;
+  const isSilent = isStartingOrDown(own) && own.failures.length + liveReplicaReports(objects).length === 0;
+  if (!isSilent) return snapshot;
   const foundFailures = await tryReplicaReport(client, objects.namespace);
   const podFailure = objects.podFailure ?? (await nullOnKubeError(readClosedPort(client, objects.namespace)));
   return withHealth(snapshot, { ...objects, foundFailures, ...(podFailure !== null && { podFailure }) });
 }
 
 /**
- * Says what `status --wait` still waits for, or null if nothing. Locks and policies are listed only once the webhook is called, because
- * that is costly in a large cluster.
+ * Says what `status --wait` still waits for, or null if nothing. The cluster's locks and policies are listed only once the webhook is
+ * called, because that is costly in a large cluster. Those of a team are few.
  * @throws KubeError
  */
 export async function readStatusWait(
   scope: ReadScope,
   { enforcing }: { readonly enforcing: boolean },
 ): Promise<string | null> {
-  const snapshot = await withPodFailure(scope, await readHealthSnapshot(scope));
+  const readQuickly = () => readStatus(scope, null, { isThorough: false });
+  const ofTeam = scope.isOfTeam === true ? await readQuickly() : null;
+  const snapshot = await withPodFailure(scope, ofTeam?.snapshot ?? (await readHealthSnapshot(scope)));
+  const failure = firstReadFailure(snapshot);
+  if (failure !== null) throw failure;
   const awaited =
     assessCluster(snapshot).causes.find((cause) => cause.awaited !== undefined)?.awaited ??
     (await readStandInWait(scope, snapshot.objects));
-  if (awaited !== null || !enforcing || snapshot.own.doubt?.kind === 'Denied') return awaited;
-  const { protection } = await readStatusReport(scope, null, { isThorough: false });
-  return protection.isEnforced ? null : `enforcement (${protection.sentence})`;
+  if (awaited !== null || !enforcing) return awaited;
+  const { protection, summary } = (ofTeam ?? (await readQuickly())).report;
+  // Waiting will not grant a permission.
+  const isHopeless = summary.causes.some(({ isDenied }) => isDenied);
+  return protection.isEnforced || isHopeless ? null : `enforcement (${protection.sentence})`;
 }

@@ -7,46 +7,60 @@ import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { findingCodes, needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
 import { certsFactsOf } from '../certs/facts.ts';
 import { certsStatusOf as certificatesOf } from '../certs/report.ts';
-import { worstServerFault, type ApiServerFault } from '../../inspect/cluster/api-servers.ts';
 import {
   assessCluster,
   type ClusterAssessment,
   type ProtectionVerdict,
-} from '../../inspect/cluster/assessment.ts';
-import { recentBypassesIn } from '../../inspect/cluster/causes.ts';
-import type { InvalidFence } from '../../inspect/cluster/invalid-fences.ts';
-import type { LeftOverEntry } from '../../inspect/cluster/left-over-entry.ts';
-import { slowestServerMs } from '../../inspect/cluster/clocks.ts';
-import type { LockwardenHealth, LastProof, StandInState } from '../../inspect/cluster/health.ts';
-import { ignoredLabelsIn, type IgnoredLabel } from '../../inspect/cluster/ignored-labels.ts';
-import { isGone } from '../../inspect/cluster/replica-pods.ts';
-import { foundOrNull, type CertObjects } from '../../inspect/cluster/installation.ts';
-import { describeUnreadData, unreadDataLines } from '../../inspect/cluster/limits.ts';
-import type { LockedOutLock } from '../../inspect/cluster/lockouts.ts';
-import type { InstallationConflict } from '../../inspect/cluster/own-namespace.ts';
+} from '../../inspect/cluster/checks/assessment.ts';
+import { recentBypassesIn } from '../../inspect/cluster/checks/causes.ts';
+import { slowestServerMs } from '../../inspect/cluster/snapshot/clocks.ts';
+import type {
+  LockwardenHealth,
+  LastProof,
+  StandInState,
+} from '../../inspect/cluster/snapshot/health/health.ts';
+import { ignoredLabelsIn, type IgnoredLabel } from '../../inspect/cluster/checks/ignored-labels.ts';
+import { isGone } from '../../inspect/cluster/snapshot/health/replica-pods.ts';
+import type { CertObjects } from '../../inspect/cluster/reading/installation.ts';
+import { describeUnreadData, unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
+import type { LockedOutLock } from '../../inspect/cluster/checks/lockouts.ts';
+import { isLeftOut } from '../../inspect/cluster/checks/survey.ts';
+import { isHarmlessLeftover, lockRowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import {
+  unreadDataOf,
+  type ClusterSnapshot,
+  type InvalidFence,
+} from '../../inspect/cluster/snapshot/snapshot.ts';
+import {
+  unmatchedPoliciesIn,
+  type UnmatchedPolicy,
+} from '../../inspect/cluster/checks/unmatched-policies.ts';
+import { waitsForStandIn, type ProtectionState } from '../../features/protection/protection.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
+import type { Confinement } from '../../features/stand-in/confinement.ts';
+import { addOnOffer } from './add-on-offer.ts';
+import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
+import { worstServerFault, type ApiServerFault } from '../../inspect/cluster/checks/server-faults.ts';
+import type { InstallationConflict, LeftOverEntry } from '../../inspect/cluster/snapshot/own-objects.ts';
+import {
+  describeInvalidPolicies,
   invalidPoliciesIn,
   lockoutPoliciesIn,
   openFloorsIn,
   type InvalidPolicy,
   type LockoutPolicy,
-} from '../../inspect/cluster/policies.ts';
-import { lockRowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
-import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
-import { waitsForStandIn } from '../../features/protection/protection.ts';
-import { isExcludedNamespace } from '../../policy/built-in.ts';
-import type { Confinement } from '../../features/stand-in/confinement.ts';
-import { addOnOffer } from './add-on-offer.ts';
+} from '../../inspect/cluster/checks/policy-problems.ts';
 
 /** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
 export interface ClusterStatus {
   readonly namespace: string;
+  /** The namespace whose locks the report is about; absent if it is about the whole cluster. */
+  readonly team?: string;
   /** The conflicting installations; absent unless lockwarden was installed twice. */
   readonly installations?: InstallationConflict;
   readonly at: string;
   readonly state: LockwardenHealth['state'];
-  /** Whether every theft is known to be rejected, except of locks that are excluded on purpose or have no lease duration. */
+  /** Whether thefts are known to be rejected, except of locks that are excluded on purpose or have no lease duration. */
   readonly protected: boolean;
   /** Why the cluster is not known to be fully protected. Null if it is. */
   readonly why: string | null;
@@ -65,7 +79,7 @@ export interface ClusterStatus {
     readonly clockSkewMs: number;
     readonly gap: ApiServerFault | null;
   } | null;
-  readonly failures: readonly ReplicaTaskFailure[];
+  readonly failures: readonly Pick<ReplicaTaskFailure, 'replica' | 'task' | 'reason'>[];
   /** Why new pods of lockwarden cannot start; absent if nothing is known to stop them. */
   readonly podFailure?: string;
   readonly leftOver?: LeftOverEntry;
@@ -88,7 +102,6 @@ export interface ClusterStatus {
     readonly notAfter: string | null;
     readonly findings: readonly string[];
   };
-  /** The state of the stand-in. */
   readonly switch: StandInState;
   readonly invalidPolicies: readonly InvalidPolicy[];
   /** Absent if none is known. */
@@ -120,6 +133,10 @@ export interface StatusReport extends ClusterStatus {
   readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'further' | 'causes'> & {
     readonly unread: readonly string[];
     readonly addOnOffer: readonly string[];
+    readonly invalidPolicies: readonly string[];
+    readonly podRestarts: readonly string[];
+    /** The protection of each lock that is counted as abandoned, so that the table can subtract it from the counts by protection. */
+    readonly leftovers: readonly ProtectionState[];
     /** How many locks wait for the stand-in, apart from those of system namespaces, which always do. */
     readonly waitingLocks: number;
   };
@@ -146,17 +163,19 @@ export function clusterStatusOf(
   certificateObjects: CertificateObjects,
 ): StatusReport {
   const { own, objects, context } = snapshot;
-  const { certificates, ...replicas } = replicasOf(snapshot, certificateObjects);
+  const { certificates, ...replicas } = replicasAndCertificatesOf(snapshot, certificateObjects);
   const assessment = assessCluster(snapshot, lockRowsOf(snapshot), certificates.isKnown && !certificates.ok);
-  const { rows, verdict, headline, tone, next, further, causes } = assessment;
+  const { rows, verdict } = assessment;
   const findings = rankedFindings(rows);
   const limits = unreadDataOf(snapshot);
   const { invalidFences = [] } = context;
-  const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, null);
+  const team = snapshot.team?.namespace ?? null;
+  const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, team);
   const openFloors = openFloorsIn(context.policies);
-  const ignoredLabels = ignoredLabelsIn(snapshot, null);
+  const ignoredLabels = ignoredLabelsIn(snapshot, team);
   return {
     namespace: objects.namespace,
+    ...(team !== null && { team }),
     ...(objects.installations !== null && { installations: objects.installations }),
     at: formatRfc3339Seconds(objects.nowMs),
     state: own.state,
@@ -165,7 +184,7 @@ export function clusterStatusOf(
     protection: verdict,
     called: own.obstacle === null,
     apiServers: apiServersOf(own),
-    failures: own.failures,
+    failures: own.failures.map(({ replica, task, reason }) => ({ replica, task, reason })),
     ...(objects.podFailure !== undefined && { podFailure: objects.podFailure }),
     ...(objects.leftOver !== undefined && { leftOver: objects.leftOver }),
     ...(objects.account !== undefined && { account: objects.account }),
@@ -188,7 +207,7 @@ export function clusterStatusOf(
     ...(ignoredLabels.length > 0 && { ignoredLabels }),
     locks: {
       count: rows.length,
-      isComplete: snapshot.hasAllLocks,
+      isComplete: snapshot.lockList.kind === 'complete',
       // If the user gave the wrong namespace for lockwarden, the problem `own-namespace` is based on that mistake.
       problems: findings.filter(
         ({ code }) => needsAttention(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
@@ -198,18 +217,31 @@ export function clusterStatusOf(
         .map(({ lock, message }) => ({ lock, message })),
     },
     limits: limits.map(describeUnreadData),
-    summary: {
-      headline,
-      tone,
-      next,
-      further,
-      causes,
-      unread: unreadDataLines(limits),
-      waitingLocks: rows.filter(
-        (row) => !isExcludedNamespace(row.namespace) && waitsForStandIn(own.installation, row),
-      ).length,
-      addOnOffer: verdict.isCertain && verdict.addOns.length > 0 ? addOnOffer(snapshot, rows) : [],
-    },
+    summary: summaryOf(snapshot, assessment),
+  };
+}
+
+function summaryOf(snapshot: ClusterSnapshot, assessment: ClusterAssessment): StatusReport['summary'] {
+  const { own, objects, context } = snapshot;
+  const { rows, verdict, headline, tone, next, further, causes } = assessment;
+  return {
+    headline,
+    tone,
+    next,
+    further,
+    causes,
+    unread: unreadDataLines(unreadDataOf(snapshot)),
+    invalidPolicies: describeInvalidPolicies(context.policies).map(
+      ({ policy, message }) => `${policy} is invalid: ${message}`,
+    ),
+    leftovers: rows
+      .filter((row) => isHarmlessLeftover(row) && !isLeftOut(row, snapshot))
+      .flatMap(({ protection }) => protection ?? []),
+    podRestarts: objects.podRestart === undefined ? [] : [objects.podRestart.message],
+    waitingLocks: rows.filter(
+      (row) => !isExcludedNamespace(row.namespace) && waitsForStandIn(own.installation, row),
+    ).length,
+    addOnOffer: verdict.isCertain && verdict.addOns.length > 0 ? addOnOffer(snapshot, rows) : [],
   };
 }
 
@@ -227,7 +259,7 @@ function rankedFindings(rows: readonly LockRow[]): ClusterStatus['locks']['probl
     .map(({ finding }) => finding);
 }
 
-function replicasOf(
+function replicasAndCertificatesOf(
   { own, objects }: ClusterSnapshot,
   certificateObjects: CertificateObjects,
 ): Pick<ClusterStatus, 'replicas' | 'silentReplicas' | 'certificates'> {
@@ -243,23 +275,18 @@ function replicasOf(
       deployment: objects.deployment ?? null,
     }),
   );
-  const running = (certs.replicas ?? []).filter(({ lives }) => lives);
+  const reported = certs.replicas ?? [];
+  const running = reported.filter(({ lives }) => lives);
+  const stopped = reported.filter(({ lives, leaves }) => !lives && !leaves);
   // Only a running replica removes old reports. Without one, those of silent replicas may be from long ago.
   const silent =
-    running.length === 0
-      ? []
-      : (certs.replicas ?? []).filter(
-          ({ name, lives, leaves }) => !lives && !leaves && !isGone(name, objects.replicaPods, running),
-        );
+    running.length === 0 ? [] : stopped.filter(({ name }) => !isGone(name, objects.replicaPods, running));
   // A single process without leader election keeps its certificates in memory. The successful webhook calls show that they work.
   const isAlone = own.obstacle === null && certs.replicas?.length === 0;
   // If replicas cannot write their reports, the certificate problems would wrongly describe them as dead.
   const isUnreported = running.length === 0 && own.failures.some(({ task }) => task === 'ReplicaReports');
-  const findings = isUnreported
-    ? ['the replicas cannot report their certificates']
-    : isAlone
-      ? []
-      : certs.findings;
+  let findings = isAlone ? [] : certs.findings;
+  if (isUnreported) findings = ['the replicas cannot report their certificates'];
   return {
     replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
     ...(silent.length > 0 && { silentReplicas: silent.map(({ name }) => name) }),

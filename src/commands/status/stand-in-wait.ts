@@ -1,5 +1,6 @@
 /**
- * Tests whether the stand-in works. Its objects do not show that: on an API server with a frozen view of Leases, it either does nothing or
+ * Tests whether the stand-in works: the admission policies that reject early takeovers while lockwarden's heartbeat Lease is not renewed.
+ * Its objects do not show that. On an API server whose cache of Leases has stopped updating (a frozen view), it either does nothing or
  * rejects in the webhook's place, and the leader needs some time to notice (docs/development/decisions/0012-stand-in.md#a-frozen-view).
  */
 import { isAdmissionPolicy } from '../../webhook/registration/admission-paths.ts';
@@ -14,11 +15,11 @@ import {
 } from '../../webhook/heartbeat/frozen-view.ts';
 import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
-import { fetchSeenHeartbeats } from '../../webhook/canary/canary-path.ts';
-import type { HealthObjects } from '../../inspect/cluster/health-objects.ts';
-import { foundOrNull } from '../../inspect/cluster/installation.ts';
-import type { ReadScope } from '../../inspect/cluster/read.ts';
-import { ageMsOf } from '../../inspect/cluster/write-age.ts';
+import { fetchSeenHeartbeats } from '../../webhook/canary/probe-connection.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { ageMsOf } from '../../inspect/cluster/snapshot/write-age.ts';
+import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
+import type { HealthObjects } from '../../inspect/cluster/snapshot/own-objects.ts';
 
 type Objects = Pick<HealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
@@ -57,13 +58,13 @@ export function readSeenHeartbeats(
 
 /**
  * Whether it is unconfirmed that the stand-in sees the current heartbeat. If no API server has answered, it is trusted once the leader has
- * had time to test it. The stand-in of an earlier version cannot be tested, and is trusted too.
+ * had time to test it. A printed stand-in that cannot be tested is trusted too.
  *
  * @param answers the renewal that each API server saw, when asked after `objects` were read
  */
 export function isStandInUnverified(answers: readonly SeenHeartbeat[], objects: Objects): boolean {
   if (answeringPolicyIn(objects) === null) return false;
-  return answers.length === 0 ? isNew(objects) : !answers.every((seen) => isCurrent(seen, objects));
+  return answers.length === 0 ? isTooNewToTrust(objects) : !answers.every((seen) => isCurrent(seen, objects));
 }
 
 /** Tests the stand-in, and says what to wait for. Null if there is nothing to wait for. */
@@ -84,11 +85,12 @@ export function standInWaitOf(seen: SeenHeartbeat | undefined, objects: Objects)
   if (policy === null && mayBeSetUpSoon(objects)) return 'the leader to set up the stand-in';
   const isLoading = objects.standIn.some((each) => ageMsOf(foundOrNull(each), objects) < loadedWithinMs);
   const loading = 'the API server to load the stand-in';
-  const mayLearn = policy !== null && views.length === 0 && isNew(objects);
-  const proof = mayLearn ? 'proof that the stand-in sees the heartbeat (at most 30s)' : null;
-  if (seen === undefined) return proof;
-  if (seen === null) return policy !== null && isLoading ? loading : proof;
-  if (!isOutdated(seen, objects)) return isCurrent(seen, objects) ? null : proof;
+  const mayStillBeFrozen = policy !== null && views.length === 0 && isTooNewToTrust(objects);
+  const awaitedProof = mayStillBeFrozen ? 'proof that the stand-in sees the heartbeat (at most 30s)' : null;
+  if (seen === undefined) return awaitedProof;
+  // The API server's cache has no heartbeat.
+  if (seen === null) return policy !== null && isLoading ? loading : awaitedProof;
+  if (!isOutdated(seen, objects)) return isCurrent(seen, objects) ? null : awaitedProof;
   if (views.includes(seen) && skipsFrozenViews(policy, views)) return isLoading ? loading : null;
   return 'the stand-in to leave thefts to the webhook (an API server sees an outdated heartbeat)';
 }
@@ -127,7 +129,7 @@ function isCurrent(seen: SeenHeartbeat, objects: Objects): boolean {
  * Whether the stand-in is too new for the leader to have noticed a frozen view. Both admission policies must be new, because a change of
  * lock policies rewrites one. The bindings may be as old as the manifests.
  */
-function isNew(objects: Objects): boolean {
+function isTooNewToTrust(objects: Objects): boolean {
   return objects.standIn
     .map(foundOrNull)
     .every((each) => (each !== null && !isAdmissionPolicy(each)) || ageMsOf(each, objects) < noticedWithinMs);

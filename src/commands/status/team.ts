@@ -1,48 +1,128 @@
-/** `lockwarden status -n TEAM`, for a namespace other than lockwarden's: shows whether the locks there are protected. */
-import { parseNamespace } from '../../webhook/replica/config.ts';
+/** Formats the report of `lockwarden status -n TEAM` as text: the answer, the team's locks, and the next step. Pure. */
+import { describeLock } from '../../core/lock.ts';
+import { protectionStates } from '../../features/protection/protection.ts';
+import { protectionAnswerLabels } from '../../inspect/cluster/checks/answer.ts';
+import { worstGeneralProblem, worstOtherProblem } from '../../inspect/cluster/checks/assessment.ts';
+import { unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
+import { shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import {
+  hasTrials,
+  type ClusterSnapshot,
+  type TakeoverTrial,
+  type Trials,
+} from '../../inspect/cluster/snapshot/snapshot.ts';
+import { Table, type Column } from '../../text/print/table.ts';
+import { createTextStyler, type TerminalLook } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
-import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { readClusterSnapshot } from '../../inspect/cluster/read-cluster.ts';
-import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/read.ts';
-import { lockListingOf } from '../locks/lock-listing.ts';
+import { capitalised, countWithNoun, joinWords } from '../../text/print/words.ts';
+import { lockListingOf, type LockListing } from '../locks/lock-listing.ts';
+import { lockColumnsWith, lockKindSlashName, protectionColumn } from '../locks/locks-columns.ts';
+import { countLocksByState, locksNextStep, policyStep, theftLines } from '../locks/locks-summary.ts';
+import { lockoutLines, policyLines } from '../locks/locks-table.ts';
+import { formatLockFindings } from '../output/finding-text.ts';
+import { joinParagraphs } from '../output/report-text.ts';
 import type { StatusReport } from './report.ts';
-import { defaultOwnNamespace } from '../cli/command.ts';
-import type { CommandIo } from '../cli/io.ts';
-import { LocksPrinter } from '../locks/locks-table.ts';
+import { toneStyles } from './table.ts';
 
-type TeamScope = ReadScope & { readonly namespace: string };
+const trialCells: Readonly<Record<TakeoverTrial['kind'], string>> = {
+  rejected: 'rejected',
+  unanswered: 'rejected without lockwarden',
+  warned: 'passes with a warning',
+  passed: 'passes',
+  vacant: 'not known: no live lease',
+  denied: 'not known',
+  unclear: 'not known',
+};
 
-/**
- * Returns the scope for showing a team's locks, if `-n` names a team's namespace. Null if the user may have meant an installation of
- * lockwarden: the real one, a second one, or one whose namespace is mistyped.
- */
-export async function findTeamScope(
+const trialsCaveat =
+  'This comes from dry runs. They do not show whether a thief could free a lock first, whether the cluster exempts a candidate, or whether all candidates are rejected.';
+
+export function teamTable(
+  snapshot: ClusterSnapshot,
+  namespace: string,
   report: StatusReport,
-  scope: ReadScope,
-  io: CommandIo,
-): Promise<TeamScope | null> {
-  const { state, installations, namespace } = report;
-  if (state !== 'Elsewhere' || installations !== undefined) return null;
-  // A team may lack the permission to look up lockwarden's namespace, so `LOCKWARDEN_NAMESPACE` wins, and the default is the fallback.
-  const found = io.env['LOCKWARDEN_NAMESPACE'] ?? (await findOwnNamespace(scope.client));
-  const ownNamespace = parseNamespace(found ?? defaultOwnNamespace);
-  if (ownNamespace === namespace || (await isNamespaceMissing(scope.client, namespace))) return null;
-  return { ...scope, namespace, ownNamespace };
+  { colour, width }: TerminalLook,
+): string {
+  const paint = createTextStyler(colour);
+  const listing = lockListingOf(snapshot, namespace);
+  const { rows } = listing;
+  const trials = snapshot.team?.trials;
+  const columns = lockColumnsWith(trials === undefined ? protectionColumn : trialColumn(trials));
+  const table = new Table(columns, {
+    colour,
+    fit: { width, shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] },
+  });
+  const findings = rows.map((row) => ({ name: lockKindSlashName(row), findings: shownFindingsOf(row) }));
+  const headline = paint(toneStyles[report.summary.tone], printable(headlineOf(listing, report)));
+  return joinParagraphs([
+    [headline, ...lockoutLines(listing)].join('\n'),
+    rows.length === 0 ? '' : table.print(rows),
+    [
+      ...formatLockFindings(findings, paint),
+      ...(report.state === 'Running' ? theftLines(rows, lockKindSlashName) : []),
+      ...policyLines(listing),
+      ...unreadLines(snapshot, report),
+    ].join('\n'),
+    printable(nextStep(listing, report)),
+  ]);
 }
 
-/**
- * Prints the locks of a team's namespace. Resolves to 1 if lockwarden does not work or nobody can take one of the team's locks, else to 0.
- * Problems in other namespaces do not count.
- */
-export async function printTeamStatus(scope: TeamScope, io: CommandIo): Promise<number> {
-  const { namespace, ownNamespace } = scope;
-  const listing = lockListingOf((await readClusterSnapshot(scope)).snapshot, namespace);
-  const { rows, cause, lockedOut } = listing;
-  if (rows.length === 0 && lockedOut.length === 0)
-    io.stdout.write(`${printable(cause?.headline ?? cause?.why ?? `lockwarden runs in ${ownNamespace}.`)}\n`);
-  new LocksPrinter({ output: 'table', sortBy: 'name', allNamespaces: false, watch: false }, io).printAll(
-    listing,
+function trialColumn({ takeovers }: Trials): Column<LockRow> {
+  const cellOf = (row: LockRow): string => {
+    const trial = takeovers.get(describeLock(row));
+    return trial === undefined ? 'not tried' : trialCells[trial.kind];
+  };
+  return ['EARLY TAKEOVER', cellOf];
+}
+
+/** Counts each lock once, unless a problem of lockwarden decides for all. */
+function headlineOf(
+  { rows, namespace, lockedOut }: LockListing,
+  { summary, protection }: StatusReport,
+): string {
+  const [worst] = summary.causes.filter(({ answer }) => answer !== null);
+  if (lockedOut.length > 0 || (worst !== undefined && worst.kind !== 'Exposed')) return summary.headline;
+  const label = protectionAnswerLabels[protection.answer];
+  const answer = `${label}: ${describeLocks(rows, namespace ?? '', impliedStates[protection.answer])}.`;
+  return `${answer} ${worstOtherProblem(summary.causes)?.headline ?? ''}`.trimEnd();
+}
+
+/** The state of a lock that says no more than each answer does. */
+const impliedStates = {
+  yes: protectionStates.Enforcing[0],
+  partly: protectionStates.Partial[0],
+  no: protectionStates.Nothing[0],
+  'not known': null,
+};
+
+/** Counts the locks by state. It leaves out a state that all have, if the answer implies it. */
+function describeLocks(rows: readonly LockRow[], namespace: string, impliedState: string | null): string {
+  if (rows.length === 0) return `${namespace} has no locks yet, and lockwarden would reject thefts there`;
+  const locks = `${countWithNoun(rows.length, 'lock')} of ${namespace}`;
+  const [first, ...others] = countLocksByState(rows);
+  if (first !== undefined && others.length === 0)
+    return first.state === impliedState ? locks : `${locks}, ${first.state}`;
+  return `${locks}, ${joinWords(countLocksByState(rows).map(({ count, state }) => `${count} ${state}`))}`;
+}
+
+/** What was not read. A team is denied much by design, so only what limits the answer of the dry runs is named. */
+function unreadLines(snapshot: ClusterSnapshot, { summary }: StatusReport): readonly string[] {
+  const isTried = hasTrials(snapshot);
+  const unread = isTried ? unreadDataLines(snapshot.lockLimits) : summary.unread;
+  return [...unread.map((line) => `${capitalised(printable(line))}.`), ...(isTried ? [trialsCaveat] : [])];
+}
+
+function nextStep(listing: LockListing, { summary, protection }: StatusReport): string {
+  const general = worstGeneralProblem(summary.causes);
+  const ofNamespace = summary.causes.find(({ kind }) => kind === 'LocksUnread' || kind === 'NamespaceOpen');
+  const cause = protection.isEnforced ? ofNamespace : (general ?? ofNamespace);
+  const urgent =
+    listing.lockedOut.length > 0 ? summary.causes[0] : (cause ?? worstOtherProblem(summary.causes));
+  // If the answer comes from dry runs, the gaps in a lock's protection are not known, and count as none.
+  const rows = listing.rows.map((row) => ({ ...row, gaps: row.gaps ?? [] }));
+  // A general problem that is not urgent comes after what the team can correct itself.
+  const hasOwnStep = policyStep(listing) !== null || listing.ignoredLabels.length > 0;
+  return (
+    urgent?.remedy ?? capitalised(locksNextStep({ ...listing, rows, cause: hasOwnStep ? null : general }))
   );
-  io.stderr.write(`lockwarden: these are the locks of ${namespace}; for lockwarden itself, leave out -n\n`);
-  return lockedOut.length > 0 || cause?.fails === 'always' ? 1 : 0;
 }

@@ -28,57 +28,56 @@ import { standInPolicyNames } from '../../webhook/replica/names.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
 import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
 import {
-  foundOrNull,
   heartbeatLocation,
   readIfPermitted,
   readServerTimeMs,
-} from '../../inspect/cluster/installation.ts';
-import { findLeftOverEntry } from '../../inspect/cluster/left-over-entry.ts';
-import { describeStranded, wayOut } from '../../inspect/cluster/lost-namespace.ts';
-import { readLoss, selectorNamespaceOf } from '../../inspect/cluster/own-namespace.ts';
-import { warningIfForbidden, forEachListed } from '../../inspect/cluster/read.ts';
-import type { Rejecter } from '../../inspect/cluster/rejecter.ts';
+} from '../../inspect/cluster/reading/installation.ts';
+import { findLeftOverEntry } from '../../inspect/cluster/reading/left-over-entry.ts';
+import { describeStranded, strandedRemedy } from '../../inspect/cluster/checks/lost-namespace.ts';
+import { readNamespaceLoss } from '../../inspect/cluster/reading/own-namespace.ts';
+import { warningIfForbidden, forEachListed } from '../../inspect/cluster/reading/read.ts';
+import { deleteWebhookStep, type Step } from '../../core/step.ts';
+import type { Rejecter } from '../../inspect/cluster/checks/rejecter.ts';
+import { formatStep } from '../../text/print/advice.ts';
 import type { TheftDryRunResult } from './probes.ts';
+import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
+import { selectorNamespaceOf } from '../../inspect/cluster/snapshot/own-objects.ts';
 
-const removeWebhook = 'kubectl delete validatingwebhookconfiguration lockwarden';
-const removeBinding = 'kubectl delete validatingadmissionpolicybinding';
+const removeBinding: Step = ['kubectl', 'delete', 'validatingadmissionpolicybinding'];
 
-const explanations: Readonly<Record<Rejecter, readonly [why: string, command: string]>> = {
-  replica: [
-    'a replica still rejects: it is of an earlier release, or cannot watch the suspension',
-    removeWebhook,
-  ],
-  'theft entry': ['the API server still rejects early takeovers that no replica answers', removeWebhook],
-  'closed entry': ['a policy still fails closed', removeWebhook],
+const explanations: Readonly<Record<Rejecter, readonly [why: string, step: Step]>> = {
+  replica: ['a replica still rejects: it cannot watch the suspension', deleteWebhookStep],
+  'theft entry': ['the API server still rejects early takeovers that no replica answers', deleteWebhookStep],
+  'closed entry': ['a policy still fails closed', deleteWebhookStep],
   'stand-in': [
     'the stand-in still rejects',
-    `${removeBinding} lockwarden-stand-in lockwarden-switch --ignore-not-found`,
+    [...removeBinding, 'lockwarden-stand-in', 'lockwarden-switch', '--ignore-not-found'],
   ],
 };
 
 /**
  * Advises a command that deletes an object, after a warning if a tool manages that object.
- * @param object what the command deletes, or another object of the same installation
+ * @param object what the step deletes, or another object of the same installation
  */
-function run(command: string, object: KubeObject | null): string {
-  return `${beforeDeleting(ownerOf(object))}Run: ${command}`;
+function adviseStep(step: Step, object: KubeObject | null): string {
+  return `${beforeDeleting(ownerOf(object))}Run: ${formatStep(step)}`;
 }
 
 function describeRejections(
   results: readonly TheftDryRunResult[],
   configuration: WebhookConfiguration | null,
 ): readonly string[] {
-  return Object.entries(explanations).flatMap(([rejecter, [why, command]]) => {
+  return Object.entries(explanations).flatMap(([rejecter, [why, step]]) => {
     const rejected = results.find(({ outcome }) => outcome === rejecter);
     return rejected === undefined
       ? []
-      : `${describeLock(rejected.lock)}: ${why}. ${run(command, configuration)}`;
+      : `${describeLock(rejected.lock)}: ${why}. ${adviseStep(step, configuration)}`;
   });
 }
 
 /**
  * Finds what has rejected a dry run, or would ignore the suspension. Webhooks and admission policies are inspected too, because dry runs
- * cannot reveal a sleeping stand-in, or a fence, which rejects only certain pods.
+ * cannot reveal a stand-in that is idle while lockwarden runs, or a fence, which rejects only certain pods.
  *
  * @throws KubeError
  */
@@ -89,13 +88,13 @@ export async function findLeftovers(
 ): Promise<readonly string[]> {
   const configuration = foundOrNull(await readIfPermitted(client, webhookConfigurationPlace));
   const [authorizer, policies] = await Promise.all([
-    deafAuthorizer(client, ownNamespace),
-    deafPolicies(client, ownNamespace),
+    authorizerProblems(client, ownNamespace),
+    admissionPolicyProblems(client, ownNamespace),
   ]);
-  const ofWebhook = [...authorizer, ...deafEntries(configuration, ownNamespace)];
+  const ofWebhook = [...authorizer, ...webhookProblems(configuration, ownNamespace)];
   return [
     ...describeRejections(results, configuration),
-    ...ofWebhook.map((why) => `${why}. ${run(removeWebhook, configuration)}`),
+    ...ofWebhook.map((why) => `${why}. ${adviseStep(deleteWebhookStep, configuration)}`),
     ...policies,
   ];
 }
@@ -104,9 +103,9 @@ export async function findLeftovers(
 export async function describeWayOut(client: KubeClient): Promise<string | null> {
   const configuration = await get(client, webhookConfigurationPlace);
   const registered = selectorNamespaceOf(configuration);
-  const loss = registered === null ? null : await readLoss(client, registered);
+  const loss = registered === null ? null : await readNamespaceLoss(client, registered);
   const why = loss && describeStranded(configuration, loss);
-  return why && `Locks can get no leader: ${why}. ${wayOut}`;
+  return why && `Locks can get no leader: ${why}. ${strandedRemedy()}`;
 }
 
 /**
@@ -125,7 +124,8 @@ export async function describeLeftOverEntry(
   return entry && `${entry.headline} ${entry.remedy}`;
 }
 
-async function deafAuthorizer(client: KubeClient, namespace: string): Promise<readonly string[]> {
+/** Asks whether the API server's authorizer sees the suspension's RoleBinding. Empty if it does, or if the user may not ask. */
+async function authorizerProblems(client: KubeClient, namespace: string): Promise<readonly string[]> {
   const {
     apiGroups: [group],
     resources: [resource],
@@ -144,41 +144,45 @@ async function deafAuthorizer(client: KubeClient, namespace: string): Promise<re
   ];
 }
 
-function deafEntries(configuration: WebhookConfiguration | null, ownNamespace: string): readonly string[] {
+function webhookProblems(
+  configuration: WebhookConfiguration | null,
+  ownNamespace: string,
+): readonly string[] {
   const registered = selectorNamespaceOf(configuration) ?? ownNamespace;
   if (registered !== ownNamespace)
     return [
       `the webhook configuration is left from an installation in \`${registered}\`, and ignores this suspension`,
     ];
   // A policy that fails closed also has entries that fail open. While the webhook is withdrawn, those have no check, and need none.
-  const deaf = (configuration?.webhooks ?? [])
+  const ignoring = (configuration?.webhooks ?? [])
     .filter(({ name = '', failurePolicy }) => name.startsWith('fail') && failurePolicy === 'Fail')
     .filter((entry) => !hasSuspensionCheck(entry));
-  return deaf.length === 0
+  return ignoring.length === 0
     ? []
-    : [`an earlier release has written the webhook configuration, and ${explanations['closed entry'][0]}`];
+    : [`the webhook configuration ignores suspensions, and ${explanations['closed entry'][0]}`];
 }
 
 /**
  * Finds the fences and stand-ins that reject writes and ignore the suspension. Lists all ValidatingAdmissionPolicies, because a
  * kustomization may have replaced the labels of fences and the stand-in, and added a prefix or suffix to their names.
  */
-async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
-  const deaf = new Map<string, string>();
+async function admissionPolicyProblems(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
+  const ignoring = new Map<string, string>();
   const bindings: AdmissionPolicyBinding[] = [];
   const lists = Promise.all([
     forEachListed(client, admissionPolicyBindings, ({ object }) => bindings.push(object)),
     forEachListed(client, admissionPolicies, ({ object: policy }) => {
       const what = describePolicy(policy);
-      if (what !== null && ignoresSuspension(policy, ownNamespace)) deaf.set(metadataNameOf(policy), what);
+      if (what !== null && ignoresSuspension(policy, ownNamespace))
+        ignoring.set(metadataNameOf(policy), what);
     }),
   ]);
   const unread = await warningIfForbidden('fences and the stand-in were not checked', lists);
   const rejecting = bindings.flatMap((binding) => {
-    const what = deaf.get(binding.spec?.policyName ?? '');
+    const what = ignoring.get(binding.spec?.policyName ?? '');
     const denies = binding.spec?.validationActions?.includes('Deny') === true;
     return what !== undefined && denies
-      ? `${what} still rejects. ${run(`${removeBinding} ${metadataNameOf(binding)}`, binding)}`
+      ? `${what} still rejects. ${adviseStep([...removeBinding, metadataNameOf(binding)], binding)}`
       : [];
   });
   return [...unread, ...rejecting];

@@ -6,9 +6,9 @@ import type { Lease } from '../../kube-client/objects.ts';
 import { collectionPath, objectPath } from '../../kube-client/paths.ts';
 import { dryRunHolderIdentity as identity } from '../../core/names/canary.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
-import { emptyLockMemory, nextLockMemory } from '../../core/memory/lock-memory.ts';
+import { emptyLockMemory, memoryOfListed } from '../../core/memory/lock-memory.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { monotonicMs, oneSecondIntervalFrom } from '../../core/time/time.ts';
+import { oneSecondIntervalFrom } from '../../core/time/time.ts';
 import { protectionWhileCalled } from '../../features/protection/protection.ts';
 import type { TheftTarget } from '../../features/protection/thefts.ts';
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
@@ -16,9 +16,9 @@ import { readLock } from '../../core/locks/registry.ts';
 import { classifyNamespaces } from '../../policy/classes.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { rejecterOf, type Rejecter } from '../../inspect/cluster/rejecter.ts';
-import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
-import { warningIfForbidden, forEachListed } from '../../inspect/cluster/read.ts';
+import { rejecterOf, type Rejecter } from '../../inspect/cluster/checks/rejecter.ts';
+import { readServerTimeMs } from '../../inspect/cluster/reading/installation.ts';
+import { warningIfForbidden, forEachListed } from '../../inspect/cluster/reading/read.ts';
 
 interface TheftDryRun {
   readonly lock: LockRef;
@@ -60,13 +60,7 @@ export async function chooseTheftDryRuns(
     const state = readLock('Lease', object);
     const isLive =
       expiryOf(state, null, oneSecondIntervalFrom(nowMs), effective.settings.toleranceMs).verdict === 'live';
-    const memory = nextLockMemory(emptyLockMemory, {
-      kind: 'shown',
-      state,
-      source: 'list',
-      at: monotonicMs(0),
-      serverNow: null,
-    });
+    const memory = memoryOfListed(state);
     if (isLive && rejectsTakeovers({ lock, memory, now: oneSecondIntervalFrom(nowMs) }, effective))
       byPolicies.set(effective, takeover(lock, nowMs));
   });

@@ -1,8 +1,6 @@
 /** Stores and ends a suspension, which a RoleBinding marks, and verifies that the change has taken effect. */
-import { randomBytes } from 'node:crypto';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
-import { eventName, buildEventObject, eventCollectionFor } from '../../kube-client/event.ts';
+import { isKubeError, KubeError, nullOnErrorKind, nullOnKubeError } from '../../kube-client/errors.ts';
 import { readOwnUsername } from '../../kube-client/own-user.ts';
 import { create, remove, update } from '../../kube-client/requests.ts';
 import { roles } from '../../kube-client/resources.ts';
@@ -17,13 +15,14 @@ import {
   type Suspension,
 } from '../../webhook/judge/suspension.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
-import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
-import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { readPolicies } from '../../inspect/cluster/policies.ts';
-import { readHealthSnapshot } from '../../inspect/cluster/read-cluster.ts';
-import { nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
+import { readServerTimeMs } from '../../inspect/cluster/reading/installation.ts';
+import { requireOwnNamespace } from '../../inspect/cluster/reading/own-namespace.ts';
+import { readPolicies } from '../../inspect/cluster/reading/policies.ts';
+import { readHealthSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { describeLeftOverEntry, describeWayOut, findLeftovers } from './leftovers.ts';
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
+import { createEvent } from '../../kube-client/event-recorder.ts';
 
 /** LIMIT: the documented maximum for a suspension to take effect. Replicas and the API servers' RBAC caches usually need a tenth of it. */
 const settleMs = 3_000;
@@ -44,28 +43,35 @@ export async function storeSuspension(
     readServerTimeMs(client),
     requireOwnNamespace(client, namespace),
   ]);
+  // The stored time has whole seconds, so the end is rounded up.
   const until = forMs === null ? null : formatRfc3339Seconds(nowMs + forMs + 999);
   const place = suspensionPlace(namespace);
   const body = suspensionRoleBinding(namespace, { by, reason, until });
   try {
     // The Role is missing if lockwarden was installed without its manifests.
-    await create(client, { ...roles, namespace }, suspensionRole)
-      .catch(nullOnErrorKind('already-exists'))
-      .catch(nullOnErrorKind('forbidden'));
+    await create(client, { ...roles, namespace }, suspensionRole).catch(
+      nullOnErrorKind('already-exists', 'forbidden'),
+    );
     const created = await create(client, place, body).catch(nullOnErrorKind('already-exists'));
     return readSuspension(created ?? (await update(client, place, body)));
   } catch (error) {
-    if (!(error instanceof KubeError) || !['forbidden', 'not-found'].includes(error.kind)) throw error;
+    if (!isKubeError(error, 'forbidden', 'not-found')) throw error;
     const leftOver =
       (await nullOnKubeError(describeWayOut(client))) ??
       (await nullOnKubeError(describeLeftOverEntry(client, namespace)));
     const advice = leftOver === null ? '' : `. ${leftOver}`;
     // A namespace that is being deleted forbids new objects.
     if (error.kind === 'forbidden')
-      throw new KubeError('forbidden', `nothing was suspended: ${error.message}${advice}`);
+      throw new KubeError('forbidden', `nothing was suspended: ${describeDenial(error)}${advice}`);
     const why = `the namespace \`${namespace}\` does not exist${advice || '; if it runs in another, name that with -n'}`;
     throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
   }
+}
+
+/** Words a 403. If a permission is missing, it points to the role that has no more than these commands need. */
+function describeDenial({ message, missing }: KubeError): string {
+  if (missing === null) return message;
+  return `${message} (for the on-call role, see docs/operations.md#a-role-for-suspend-and-resume)`;
 }
 
 interface SuspensionCheck {
@@ -118,16 +124,9 @@ export async function recordSuspensionEvent(
   suspension: Suspension,
 ): Promise<void> {
   const content = suspensionEvent(namespace, suspension);
-  const name = eventName(content, randomBytes(8).toString('hex'));
-  const record = async (): Promise<unknown> => {
-    const atMs = await readServerTimeMs(client);
-    const body = buildEventObject(
-      { content, name, count: 1, firstMs: atMs, lastMs: atMs },
-      'lockwarden-suspend',
-    );
-    return create(client, eventCollectionFor(content), body);
-  };
-  await record().catch(() => undefined);
+  await readServerTimeMs(client)
+    .then((atMs) => createEvent(client, content, atMs, 'lockwarden-suspend'))
+    .catch(() => undefined);
 }
 
 /**
@@ -140,7 +139,7 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
     return (await remove(client, suspensionPlace(namespace)).catch(nullOnErrorKind('not-found'))) !== null;
   } catch (error) {
     throw isKubeError(error, 'forbidden')
-      ? new KubeError('forbidden', `nothing was resumed: ${error.message}`)
+      ? new KubeError('forbidden', `nothing was resumed: ${describeDenial(error)}`)
       : error;
   }
 }

@@ -40,13 +40,24 @@ function subjectOf(key: PropertyKey | undefined): string {
   return typeof key === 'number' ? 'the item' : `\`${String(key)}\``;
 }
 
+/** Options for parsing that leave a wrong type without a message, unless the schema has its own. `problemOf` then words it. */
+export const withoutTypeMessages: z.core.ParseContext<Issue> = {
+  error: ({ code }) => (code === 'invalid_type' ? '' : undefined),
+};
+
+function typeAdvice(expected: string, value: unknown): string {
+  const isQuotedNumber =
+    ['int', 'number'].includes(expected) && typeof value === 'string' && /^\d+$/.test(value);
+  return `give ${typeNames[expected] ?? expected}${isQuotedNumber ? ', without quotes' : ''}`;
+}
+
 function problemOf(issue: Issue, value: unknown): string {
   if (value === undefined) return 'is missing';
   const rejection = `does not take ${quoteValue(value)}`;
   if (issue.code === 'too_small')
     return typeof value === 'number' ? `${rejection}: give at least ${issue.minimum}` : 'is empty';
-  if (issue.code === 'invalid_type')
-    return `${rejection}: give ${typeNames[issue.expected] ?? issue.expected}`;
+  if (issue.code === 'invalid_type' && issue.message === '')
+    return `${rejection}: ${typeAdvice(issue.expected, value)}`;
   if (issue.code !== 'invalid_value') return `${rejection}: ${firstLineUncapitalised(issue.message)}`;
   const choices = issue.values.map(String);
   const hint = typeof value === 'string' ? didYouMean(value, choices) : '';

@@ -1,9 +1,9 @@
 /** Finds the suites at the paths given to `lockwarden test`. */
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { systemErrorCodeOf, usageError } from '../../runtime/errors.ts';
-import { wholeFileBytesMax, decodeText } from '../../text/input/decode.ts';
-import { whyFileIsUnreadable } from '../../text/input/files.ts';
+import { wholeFileBytesMax } from '../../text/input/decode.ts';
+import { readTextSync, rejectPipes, whyFileIsUnreadable } from '../../text/input/files.ts';
 import { filesBelow, isManifestPath } from '../../text/input/folders.ts';
 import { readManifests } from '../../text/input/manifests.ts';
 
@@ -14,13 +14,14 @@ type Warn = (message: string) => void;
  * hidden folders and node_modules.
  *
  * @param warn called for each file that contains a LockTest but is not named `*.locktest.yaml`
- * @throws LockwardenError `UsageInvalid` if the path does not exist, or is a folder without suites
+ * @throws LockwardenError `UsageInvalid` if the path does not exist, or is a folder without suites, or with a pipe that is named like one
  */
 export function findSuites(path: string, warn: Warn): readonly string[] {
   if (path === '-' || !isFolder(path)) return [path];
   const suites = [...filesBelow(path)].filter(
     (file) => hasSuiteFileName(file) || runsDespiteName(file, warn),
   );
+  rejectPipes(suites);
   if (suites.length > 0) return suites;
   throw usageError(`there is no suite in \`${path}\`: give a folder with \`*.locktest.yaml\` files`);
 }
@@ -45,8 +46,9 @@ export function hasSuiteFileName(path: string): boolean {
 function runsDespiteName(path: string, warn: Warn): boolean {
   const isManifest = isManifestPath(path);
   const name = basename(path);
-  const isSuspect = /lock.?test/i.test(name);
-  if (!isManifest && !isSuspect && !/\.(?:ya?ml|txt)|^[^.]*$/i.test(name)) return false;
+  const isNamedLikeTest = /lock.?test/i.test(name);
+  const mayBeText = /\.(?:ya?ml|txt)/i.test(name) || !name.includes('.');
+  if (!isManifest && !isNamedLikeTest && !mayBeText) return false;
   try {
     if (!hasLockTest(path)) return false;
     warn(
@@ -54,7 +56,7 @@ function runsDespiteName(path: string, warn: Warn): boolean {
     );
     return isManifest;
   } catch (error) {
-    if (isManifest || isSuspect)
+    if (isManifest || isNamedLikeTest)
       warn(`\`${path}\` was not searched for a LockTest: ${whyFileIsUnreadable(error)}`);
     return false;
   }
@@ -63,7 +65,7 @@ function runsDespiteName(path: string, warn: Warn): boolean {
 function hasLockTest(name: string): boolean {
   const stats = statSync(name);
   if (!stats.isFile() || stats.size >= wholeFileBytesMax) return false;
-  const text = decodeText(readFileSync(name));
+  const text = readTextSync(name);
   if (!text.includes('LockTest')) return false;
   const read = readManifests({ name, text });
   if ('faults' in read) return /\bkind["']?\s*:\s*["']?LockTest\b/.test(text);

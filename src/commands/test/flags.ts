@@ -1,5 +1,6 @@
 /** The flags and help of `lockwarden test`. */
 import type { CliCommand } from '../cli/command.ts';
+import type { TestCommandOptions } from './test.ts';
 
 const testHelp = `
 Examples:
@@ -26,5 +27,8 @@ export function addTestCommand(program: CliCommand): void {
     .option('--context <name>', 'with --cluster: context of the kubeconfig')
     .option('--scale <factor>', 'with --cluster: multiply all durations by this factor', '1')
     .addHelpText('after', testHelp)
-    .runs(async () => (await import('./test.ts')).runTestCommand);
+    .runs(async () => {
+      const { runTestCommand, interruptible } = await import('./test.ts');
+      return (options: TestCommandOptions, io) => runTestCommand(options, interruptible(io));
+    });
 }

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { lockKinds } from '../../core/lock.ts';
 import { apiVersion, clusterPolicyDefinition, lockPolicyDefinition } from '../../policy/api.ts';
-import { durationRegexSource, parseDurationMs } from '../../policy/duration.ts';
+import { adviceOnBareNumber, parseDurationFlagMs } from '../../policy/duration.ts';
 import type { JsonSchema } from '../../text/input/json-schema.ts';
 import { editorSchemaOf } from '../../policy/json-schema.ts';
 import { stepReasons, type ExpectedStepVerdict } from './outcome.ts';
@@ -21,32 +21,45 @@ const anyObject = z.record(z.string(), z.unknown());
 const namespaceName = z.string().regex(label, 'it is not a valid namespace name');
 const objectName = z.string().regex(dnsSubdomainPattern, 'it is not a valid object name');
 
+/** The pattern of a duration in a suite. Like a flag, and unlike a policy, it may count days. */
+const suiteDurationSource = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h|d))+`;
+
+/** Matches `$(now)`, `$(now-1h)` and the like in a patch. */
+export const timePlaceholder = new RegExp(String.raw`\$\(now((?:[+-]${suiteDurationSource})?)\)`, 'g');
+
 /** Parses a duration with an optional sign, such as `-1m30s`. Returns 0 if it is invalid. */
 export function parseSignedDurationMs(given: string): number {
-  const ms = parseDurationMs(given.replace(/^[+-]/, '')) ?? 0;
+  const ms = parseDurationFlagMs(given.replace(/^[+-]/, '')) ?? 0;
   return given.startsWith('-') ? -ms : ms;
 }
 
-const durationText = z
-  .string()
-  .regex(
-    new RegExp(`^${durationRegexSource}$`),
-    'give numbers with units, such as `500ms`, `15s` or `1m30s`',
-  );
+/** A duration as text. Later checks skip one that does not match, so that it gets only one error. */
+function durationMatching(pattern: string, advice: string, example: string): z.ZodString {
+  const error = ({ input }: { readonly input?: unknown }): string =>
+    adviceOnBareNumber(input, example) ?? advice;
+  return z.string({ error }).regex(new RegExp(`^${pattern}$`), { error, abort: true });
+}
+
+const durationText = durationMatching(
+  suiteDurationSource,
+  'give numbers with the units ms, s, m, h or d, such as `500ms`, `15s` or `1m30s`',
+  '15s',
+);
 const duration = durationText.transform(parseSignedDurationMs);
 
 /** A lease duration. It must be whole seconds, because locks store seconds. */
 const leaseDuration = durationText
   .refine((given) => {
-    const ms = parseDurationMs(given) ?? 0;
+    const ms = parseSignedDurationMs(given);
     return ms > 0 && ms % 1_000 === 0;
-  }, 'give whole seconds, minutes or hours, such as `15s`')
+  }, 'give whole seconds, such as `15s`')
   .transform(parseSignedDurationMs);
 
-const offset = z
-  .string()
-  .regex(new RegExp(`^[+-]${durationRegexSource}$`), 'give an offset with a sign, such as `+20s` or `-1m`')
-  .transform(parseSignedDurationMs);
+const offset = durationMatching(
+  `[+-]${suiteDurationSource}`,
+  'give an offset with a sign, such as `+20s` or `-1m`',
+  '+20s',
+).transform(parseSignedDurationMs);
 
 const start = z
   .strictObject({

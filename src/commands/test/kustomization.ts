@@ -3,12 +3,18 @@
  * network, and an offline test needs neither.
  * SOURCE: https://kubectl.docs.kubernetes.io/references/kustomize/kustomization/
  */
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { asText, isObject, textAt } from '../../core/locks/json.ts';
-import { decodeText } from '../../text/input/decode.ts';
-import { readManifests, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
+import { asText, isObject, textAt, listAt } from '../../core/locks/json.ts';
+import { requireNoPipe } from '../../text/input/files.ts';
+import {
+  readManifests,
+  valueAtFieldPath,
+  type Manifest,
+  type SourceFile,
+} from '../../text/input/manifests.ts';
 import { readYaml } from '../../text/input/yaml.ts';
+import type { RunFiles } from './run-files.ts';
 
 export const kustomizationNames = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
 
@@ -21,12 +27,12 @@ export interface KustomizedObject extends Manifest {
 }
 
 interface Context {
+  readonly run: RunFiles;
   readonly folder: string;
   /** The labels by which the policies select namespaces. */
   readonly labelKeys: readonly string[];
 }
 
-/** The kustomization in `folder`, or else in the nearest folder above it. */
 export function nearestKustomization(folder: string): string | undefined {
   return (
     kustomizationIn(folder) ??
@@ -42,6 +48,7 @@ function kustomizationIn(folder: string): string | undefined {
 export function objectsOfKustomization(
   root: string,
   labelKeys: readonly string[],
+  run: RunFiles,
 ): readonly KustomizedObject[] {
   function build(
     file: string,
@@ -51,17 +58,17 @@ export function objectsOfKustomization(
     const real = realpathSync(file);
     if (parents.includes(real)) return given;
     const folder = dirname(file);
-    const [kustomization] = documentsIn(textOf(file));
+    const [kustomization] = run.once(documentsIn, fileAt(file, run).text);
     let objects = given;
     for (const field of ['resources', 'bases', 'components'])
       for (const entry of listAt(kustomization, field)) {
         const path = resolve(folder, asText(entry));
         const inner = kustomizationIn(path);
-        if (inner === undefined) objects = [...objects, ...objectsIn(path)];
+        if (inner === undefined) objects = [...objects, ...objectsIn(fileAt(path, run))];
         else if (field === 'components') objects = build(inner, objects, [...parents, real]);
         else objects = [...objects, ...build(inner, [], [...parents, real])];
       }
-    const changes = changesOf(kustomization, { folder, labelKeys });
+    const changes = changesOf(kustomization, { run, folder, labelKeys });
     const renames = textAt(kustomization, 'namePrefix') + textAt(kustomization, 'nameSuffix') !== '';
     return objects.map((object) => ({
       ...object,
@@ -116,12 +123,13 @@ function patchChanges(entry: unknown, context: Context): readonly Change[] {
       const own = { kind: textAt(patch, 'kind'), name: textAt(patch, 'metadata', 'name') };
       const target = valueAtFieldPath(entry, ['target']) ?? own;
       const changesLabel = labelChange(patch, context);
-      return (object) => maySelect(target, object) && (!onlyAddsTags(patch) || changesLabel(object));
+      return (object) =>
+        maySelect(target, object) && (!changesOnlyLabelsOrAnnotations(patch) || changesLabel(object));
     });
 }
 
 /** Whether a merge patch, or one operation of a JSON patch, concerns only annotations and single labels. */
-function onlyAddsTags(patch: unknown): boolean {
+function changesOnlyLabelsOrAnnotations(patch: unknown): boolean {
   if (!isObject(patch)) return false;
   if ('op' in patch) return /^\/metadata\/(?:annotations|labels\/)/.test(textAt(patch, 'path'));
   return Object.keys(patch).every((key) => ['apiVersion', 'kind', 'metadata'].includes(key));
@@ -161,7 +169,7 @@ function mayMatch(pattern: string, text: string): boolean {
   try {
     return pattern === '' || new RegExp(`^(?:${pattern})$`).test(text);
   } catch {
-    // Go has forms that JavaScript lacks.
+    // kustomize uses Go's regular expressions, which have forms that JavaScript lacks. Such a pattern may match anything.
     return true;
   }
 }
@@ -170,31 +178,28 @@ export function isNamespace({ value }: Manifest): boolean {
   return value['kind'] === 'Namespace';
 }
 
-function objectsIn(name: string): readonly KustomizedObject[] {
-  const read = readManifests({ name, text: textOf(name) });
+function objectsIn(file: SourceFile): readonly KustomizedObject[] {
+  const read = readManifests(file);
   return 'faults' in read
     ? []
     : read.manifests.map((each) => ({ ...each, isChanged: false, isRenamed: false }));
 }
 
-function inlineOrFile(entry: unknown, { folder }: Context): string {
-  return textOf(resolve(folder, asText(entry))) || asText(entry);
+function inlineOrFile(entry: unknown, { run, folder }: Context): string {
+  return fileAt(resolve(folder, asText(entry)), run).text || asText(entry);
 }
 
-function textOf(file: string): string {
+/** The file of this name, without any text if it cannot be read. */
+function fileAt(name: string, run: RunFiles): SourceFile {
   try {
-    return decodeText(readFileSync(file));
+    requireNoPipe(name);
+    return run.file(name);
   } catch {
-    return '';
+    return { name, text: '' };
   }
 }
 
 function documentsIn(text: string): readonly unknown[] {
   const yaml = readYaml(text, 'kubectl');
   return 'faults' in yaml ? [] : yaml.documents.map(({ value }) => value);
-}
-
-function listAt(value: unknown, field: string): readonly unknown[] {
-  const list = valueAtFieldPath(value, [field]);
-  return Array.isArray(list) ? list : [];
 }

@@ -4,8 +4,8 @@
  */
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
-import { durationRegexSource } from '../../policy/duration.ts';
-import { parseSignedDurationMs } from './format.ts';
+import { inlineStep } from '../../text/print/advice.ts';
+import { parseSignedDurationMs, timePlaceholder } from './format.ts';
 import {
   lockObjectWithRecord,
   newLock,
@@ -57,10 +57,6 @@ export interface ExecutedTestSteps {
 export function hasTestPassed({ steps, why }: ExecutedTestSteps): boolean {
   return why === null && steps.every(({ passed }) => passed);
 }
-
-const noFence =
-  'there is no fence of this lock here; on a cluster, `lockwarden fence prove FILE` tries fences';
-const timePlaceholder = new RegExp(String.raw`\$\(now((?:[+-]${durationRegexSource})?)\)`, 'g');
 
 export class TestStepRunner {
   readonly #test: Test;
@@ -131,7 +127,11 @@ export class TestStepRunner {
     if (action === 'crash' || action === 'freeze') return allowedVerdict;
     if (action === 'write') {
       const answer = this.#cluster.writeProtected?.(actor);
-      return answer == null ? failedOutcome(noFence) : stepOutcomeOf(answer);
+      return answer == null
+        ? failedOutcome(
+            `there is no fence of this lock here; on a cluster, ${inlineStep`lockwarden fence prove FILE`} tries fences`,
+          )
+        : stepOutcomeOf(answer);
     }
     const object = await this.#cluster.read();
     const obstacle = this.#whyImpossible(step, object);

@@ -1,35 +1,32 @@
 /** Parses a `*.locktest.yaml` file into a runnable suite, or into errors with line numbers. */
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import type { Webhook } from '../../kube-client/objects.ts';
 import type { LockFence } from '../../features/fences/api.ts';
 import { readFences } from '../../features/fences/parse.ts';
-import { decodeText } from '../../text/input/decode.ts';
-import { whyFileIsUnreadable } from '../../text/input/files.ts';
+import { requireNoPipe, whyFileIsUnreadable } from '../../text/input/files.ts';
 import { filesBelow, isManifestPath } from '../../text/input/folders.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
-import {
-  yamlFaultsMax,
-  readYaml,
-  type YamlFault,
-  type FieldPath,
-  type YamlDocument,
-} from '../../text/input/yaml.ts';
-import { addNamespace } from '../../features/lint/lint.ts';
-import { isPolicy, readPolicy } from '../../features/lint/read-policy.ts';
-import { textAt, type JsonObject } from '../../core/locks/json.ts';
+import { readYaml, type YamlFault, type FieldPath, type YamlDocument } from '../../text/input/yaml.ts';
+import { yamlFaultsMax } from '../../text/input/yaml-limits.ts';
+import { addNamespace } from '../../inspect/policy-files/lint.ts';
+import { isPolicy, readPolicy } from '../../inspect/policy-files/read-policy.ts';
+import { listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import type { Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { namespaceNameLabel, selectorAsRequirements, type Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { describeLintFinding, lintManifests } from '../cli/lint-warnings.ts';
 import { plainlyHasNamespace } from '../cli/policy-files.ts';
-import { describeSchemaIssues } from './faults.ts';
+import { inlineStep } from '../../text/print/advice.ts';
+import { describeSchemaIssues, withoutTypeMessages } from './faults.ts';
 import { hasSuiteFileName } from './find.ts';
 import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
 import { webhooksForPolicies } from '../../inspect/admission/webhooks.ts';
 import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-case.ts';
 import { isNamespace, kustomizationNames } from './kustomization.ts';
+import { RunFiles } from './run-files.ts';
 import { differencesFromRendered, isPolicyOrFence, withRenderAdvice } from './unrendered.ts';
 
 export interface SuitePolicy {
@@ -61,30 +58,32 @@ interface SuiteParseResult {
   readonly files: readonly string[];
 }
 
-/** The namespace in which the simulated lockwarden runs. */
 export const offlineOwnNamespace = 'lockwarden-system';
+/** LIMIT: this many steps run for about half a minute, and their results take a few hundred MiB. */
+export const suiteStepsMax = 100_000;
+const tooManySteps = 'the suite has more than 100,000 steps; split it';
 const firstLine = { line: 1, column: 1 };
 
 /**
  * Parses a suite's text. Reads policy files relative to `path`. Never throws: any text gives either a suite or at least one error with its
  * position.
  */
-export function readSuite(path: string, text: string): SuiteParseResult {
+export function readSuite(path: string, text: string, run = new RunFiles()): SuiteParseResult {
   const invalid = (faults: readonly YamlFault[]): SuiteParseResult => failure(inFile(path, faults), [path]);
   const yaml = readYaml(text);
   if ('faults' in yaml) return invalid(yaml.faults);
   const [document, second] = yaml.documents;
   if (document === undefined) return invalid([{ ...firstLine, message: 'the file is empty' }]);
   if (textAt(document.value, 'kind').endsWith('LockPolicy')) {
-    const message =
-      'this is a policy and not a LockTest; give the test that names it, or check it with `lockwarden lint`';
+    const message = `this is a policy and not a LockTest; give the test that names it, or check it with ${inlineStep`lockwarden lint`}`;
     return invalid([{ ...document.placeOf(['kind']), message }]);
   }
   if (second !== undefined)
     return invalid([{ ...second.placeOf([]), message: 'a file holds one suite; move this to its own file' }]);
 
   const { value, placeOf } = document;
-  const parsed = suiteSchema.safeParse(value);
+  if (stepsIn(value) > suiteStepsMax) return invalid([{ ...placeOf(['tests']), message: tooManySteps }]);
+  const parsed = suiteSchema.safeParse(value, withoutTypeMessages);
   const faults = [
     ...unknownFieldErrors(value, suiteJsonSchema),
     ...describeSchemaIssues(parsed.error?.issues ?? [], value),
@@ -94,17 +93,23 @@ export function readSuite(path: string, text: string): SuiteParseResult {
   if (!parsed.success && faults.length === 0)
     for (const { path } of parsed.error.issues)
       faults.push({ path, message: 'these fields cannot be used together' });
-  if (parsed.success && faults.length === 0) return new SuiteReader(path, document).read(parsed.data);
+  if (parsed.success && faults.length === 0) return new SuiteReader(path, document, run).read(parsed.data);
   return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
+}
+
+function stepsIn(suite: unknown): number {
+  return listAt(suite, 'tests').reduce<number>((sum, test) => sum + listAt(test, 'steps').length, 0);
 }
 
 /** Builds a suite from a file that matches the schema, and collects the errors that the schema cannot detect. */
 class SuiteReader {
   readonly #path: string;
   readonly #document: YamlDocument;
+  readonly #run: RunFiles;
   readonly #files: string[];
   readonly #faults: FileFault[] = [];
-  readonly #policies: SuitePolicy[] = [];
+  readonly #reported = new Set<string>();
+  readonly #policies: Policy[] = [];
   readonly #fences: LockFence[] = [];
   readonly #warnings: FileFault[] = [];
   /** The objects of each file that was read. */
@@ -115,7 +120,8 @@ class SuiteReader {
   /** The labels by which the policies select namespaces. */
   readonly #labelKeys = new Set<string>();
 
-  constructor(path: string, document: YamlDocument) {
+  constructor(path: string, document: YamlDocument, run: RunFiles) {
+    this.#run = run;
     this.#path = path;
     this.#document = document;
     this.#files = [path];
@@ -124,7 +130,8 @@ class SuiteReader {
   read(file: SuiteFile): SuiteParseResult {
     file.policies?.forEach((entry, index) => this.#addEntry(entry, ['policies', index]));
     this.#checkKustomizations();
-    if (this.#manifests.size > 0 && this.#policies.length + this.#fences.length + this.#faults.length === 0)
+    const isEmpty = this.#policies.length === 0 && this.#fences.length === 0;
+    if (this.#manifests.size > 0 && isEmpty && this.#faults.length === 0)
       this.#report(['policies'], 'there is no policy in these files');
     const tests = file.tests.map((test, index) =>
       resolveTestDefaults(file, test, {
@@ -138,14 +145,11 @@ class SuiteReader {
     if (this.#faults.length > 0) return { ...failure(this.#faults, this.#files), warnings: this.#warnings };
 
     const namespaces = this.#namespacesOf(file);
-    const store = new PolicyStore(offlineOwnNamespace);
-    for (const { ref, spec } of this.#policies) store.put({ ref, generation: 1, spec });
-    for (const name of [...namespaces.keys(), ...tests.map(({ lock }) => lock.namespace)])
-      store.putNamespace(name, { ...namespaces.get(name), 'kubernetes.io/metadata.name': name });
+    const store = storeOf(this.#policies, namespaces, tests);
     const suite = {
       name: file.metadata?.name ?? defaultName(this.#path),
       path: this.#path,
-      policies: this.#policies,
+      policies: this.#policies.map(({ ref, spec }) => ({ ref, spec })),
       fences: this.#fences,
       namespaces,
       tests,
@@ -183,22 +187,29 @@ class SuiteReader {
   /** Adds what `lint` finds as warnings. Only a name that is given twice is an error, because a cluster would lose one of the two. */
   #lint(): void {
     const manifests = [...[...this.#manifests.values()].flat(), ...this.#inline];
-    const namespaces = { ownNamespace: offlineOwnNamespace, defaultNamespace: defaultTestNamespace };
-    for (const finding of lintManifests(manifests, namespaces)) {
+    for (const finding of this.#run.once(lintInSuite, manifests, this.#sourcesKey())) {
       const { file, line, column, rule } = finding;
-      // The suite of a floor needs policies that go below it, and has them inline.
+      // To test a floor, a suite needs inline policies that go below it, so these get no warning.
       if (rule === 'BelowFloor' && file === this.#path) continue;
       const list = rule === 'DuplicatePolicy' ? this.#faults : this.#warnings;
       list.push({ file, line, column, message: describeLintFinding(finding) });
     }
   }
 
+  /** A cache key made of the files from which the suite has its policies. Suites with the same files share the checks of those. */
+  #sourcesKey(): string {
+    const own = this.#inline.length > 0 ? [this.#path] : [];
+    return JSON.stringify([[...this.#manifests.keys()], [...this.#kustomizations], own]);
+  }
+
   #checkKustomizations(): void {
-    const { errors, warnings, files } = differencesFromRendered({
+    const sources = {
+      run: this.#run,
       manifests: [...this.#manifests.values()].flat(),
       named: this.#kustomizations,
       labelKeys: [...this.#labelKeys],
-    });
+    };
+    const { errors, warnings, files } = this.#run.once(differencesFromRendered, sources, this.#sourcesKey());
     this.#files.push(...files);
     for (const message of errors) this.#report(['policies'], message);
     for (const message of warnings) this.#warn(['policies'], message);
@@ -222,22 +233,23 @@ class SuiteReader {
       return;
     }
     const name = resolve(dirname(this.#path), entry);
-    this.#reading(name, path, () => {
+    this.#tryReading(name, path, () => {
       if (statSync(name).isDirectory()) this.#addFolder(name, path);
       else if (isKustomization(name)) this.#report(path, withRenderAdvice(name, 'is not rendered'));
-      else this.#addFile({ name, text: decodeText(readFileSync(name)) });
+      else this.#addFile(this.#run.file(name));
     });
   }
 
   #addFolder(folder: string, path: FieldPath): void {
     // `--watch` watches the folder of each listed file. A made-up name makes it watch this one even if it is empty.
     this.#files.push(join(folder, '*'));
-    const names = [...filesBelow(folder)];
+    const names = this.#run.once(namesBelow, folder);
     const faultsBefore = this.#faults.length;
     for (const name of names.filter(isKustomization)) this.#kustomizations.add(name);
     for (const name of names.filter((each) => isManifestPath(each) && !hasSuiteFileName(each)))
-      this.#reading(name, path, () => {
-        const file = { name, text: decodeText(readFileSync(name)) };
+      this.#tryReading(name, path, () => {
+        this.#run.once(requireNoPipe, name);
+        const file = this.#run.file(name);
         if (isOfInterest(file)) this.#addFile(file);
       });
     if (this.#faults.length === faultsBefore && !names.some((name) => this.#manifests.has(name)))
@@ -245,7 +257,7 @@ class SuiteReader {
   }
 
   /** Calls `read`, and reports its error at the entry of `policies` that names the file or folder. */
-  #reading(name: string, path: FieldPath, read: () => void): void {
+  #tryReading(name: string, path: FieldPath, read: () => void): void {
     this.#files.push(name);
     try {
       read();
@@ -267,7 +279,7 @@ class SuiteReader {
     }
     this.#manifests.set(file.name, read.manifests);
     const policies = read.manifests.filter(isPolicy);
-    const found = readFences(file);
+    const found = this.#run.once(readFences, file);
     const fences = 'fences' in found ? found.fences : [];
     if (policies.length + fences.length === 0 && !read.manifests.some(isNamespace))
       this.#faults.push({ ...firstLine, file: file.name, message: 'there is no policy in it' });
@@ -279,13 +291,12 @@ class SuiteReader {
   }
 
   #addPolicy(manifest: Manifest): void {
-    const { policy, remarks } = readPolicy(manifest, defaultTestNamespace);
+    const { policy, remarks } = this.#run.once(readPolicyInSuite, manifest);
     for (const { path, message, suggestion } of remarks)
       this.#faults.push(faultIn(manifest, path, `${message}; ${suggestion}`));
     if (policy === null) return;
-    const { ref, spec } = policy;
-    this.#policies.push({ ref, spec });
-    for (const { key } of selectorAsRequirements(spec.match?.namespaceSelector ?? {}))
+    this.#policies.push(policy);
+    for (const { key } of selectorAsRequirements(policy.spec.match?.namespaceSelector ?? {}))
       if (key !== namespaceNameLabel) this.#labelKeys.add(key);
   }
 
@@ -296,8 +307,9 @@ class SuiteReader {
   /** Records an error in the suite's file, unless its line already has the same one. */
   #report(path: FieldPath, message: string): void {
     const place = this.#document.placeOf(path);
-    if (!this.#faults.some((known) => known.line === place.line && known.message === message))
-      this.#faults.push({ ...place, file: this.#path, message });
+    const key = `${place.line} ${message}`;
+    if (!this.#reported.has(key)) this.#faults.push({ ...place, file: this.#path, message });
+    this.#reported.add(key);
   }
 }
 
@@ -310,6 +322,38 @@ function isOfInterest(file: SourceFile): boolean {
   if ('faults' in read)
     return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text) || plainlyHasNamespace(file);
   return read.manifests.some((manifest) => isPolicyOrFence(manifest) || isNamespace(manifest));
+}
+
+/** Stores the policies that cover the namespace of a test's lock. A suite may name a folder with those of hundreds of other teams. */
+function storeOf(
+  policies: readonly Policy[],
+  namespaces: Suite['namespaces'],
+  tests: readonly Test[],
+): PolicyStore {
+  const store = new PolicyStore(offlineOwnNamespace);
+  const tested = [...new Set(tests.map(({ lock }) => lock.namespace))];
+  for (const name of [...namespaces.keys(), ...tested])
+    store.putNamespace(name, { ...namespaces.get(name), [namespaceNameLabel]: name });
+  for (const { ref, spec, scope } of policies)
+    if (tested.some((name) => scope.namespaceRank(name, store.labelsOf(name)) !== null))
+      store.put({ ref, generation: 1, spec });
+  return store;
+}
+
+function namesBelow(folder: string): readonly string[] {
+  return [...filesBelow(folder)];
+}
+
+function readPolicyInSuite(manifest: Manifest): ReturnType<typeof readPolicy> {
+  const { policy, remarks } = readPolicy(manifest, defaultTestNamespace);
+  return { policy, remarks: [...remarks] };
+}
+
+function lintInSuite(manifests: readonly Manifest[]): ReturnType<typeof lintManifests> {
+  return lintManifests(manifests, {
+    ownNamespace: offlineOwnNamespace,
+    defaultNamespace: defaultTestNamespace,
+  });
 }
 
 function isKustomization(path: string): boolean {

@@ -4,6 +4,7 @@ import { didYouMean } from '../../text/input/nearest.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import {
   dnsSubdomainPattern,
+  timePlaceholder,
   type SuiteFileActor,
   type SuiteFileStep,
   type SuiteFile,
@@ -106,7 +107,7 @@ export function resolveTestDefaults(
   const steps = test.steps.map((step, index): TestStep => {
     const path = ['steps', index];
     for (const [field, message] of stepFaults(step, at)) report([...path, field], message);
-    // A patch that does nothing is always allowed. With any other expectation, the rest of it still has to prove something.
+    // The API server drops unknown fields. That is an error with `expect: allow`, because a patch that does nothing is always allowed.
     const tell = step.expect?.kind === 'allow' ? report : warn;
     for (const dropped of droppedFieldsOf(kind, step.patch ?? {}))
       tell([...path, 'patch', ...dropped.path], dropped.message);
@@ -158,4 +159,15 @@ function* stepFaults(step: SuiteFileStep, previousMs: number): Generator<[field:
   if (applies.patch && step.patch === undefined)
     yield ['action', '`patch` is missing: the JSON merge patch to send'];
   if (applies.expect && step.expect === undefined) yield ['expect', '`expect` is missing'];
+  for (const text of invalidTimesIn(step.patch))
+    yield ['patch', `\`${text}\` is not a time: give an offset with a sign and a unit, as in \`$(now-20s)\``];
+}
+
+/** Finds what is meant as a time, but would be sent as it is. A lock with such a text may be rejected for another reason than the test's. */
+function invalidTimesIn(patch: SuiteFileStep['patch'] = {}): readonly string[] {
+  return (
+    JSON.stringify(patch)
+      .replaceAll(timePlaceholder, '')
+      .match(/\$\(now\b[^)"]{0,40}\)?/g) ?? []
+  );
 }

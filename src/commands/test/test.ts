@@ -1,11 +1,11 @@
 /** `lockwarden test`: runs suites of policy tests, offline or on a cluster. */
 import { statSync } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
-import { systemClock, type Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../runtime/clock.ts';
 import { LockwardenError, messageOf, misusedFlagError, usageError } from '../../runtime/errors.ts';
 import { readText } from '../../text/input/files.ts';
 import { distinctFiles } from '../../text/input/folders.ts';
-import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import { findSuites } from './find.ts';
 import { LiveSuiteRunner } from './live/run.ts';
 import { TestSession } from './live/session.ts';
@@ -14,15 +14,16 @@ import { jsonReportOf } from './report/json.ts';
 import { junitReportOf } from './report/junit.ts';
 import { treeReportOf } from './report/tree.ts';
 import { countTests, invalidSuiteResult, type SuiteResult } from './result.ts';
+import { RunFiles } from './run-files.ts';
 import { readSuite, type Suite } from './suite.ts';
 import { describeUntestedPolicies } from './untested.ts';
 import { FileWatch } from './watch-files.ts';
-import { createTextStyler, supportsColour, type TextOutputStream } from '../../text/print/terminal.ts';
+import { createTextStyler, supportsColour } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { abortOnSignal } from '../cli/signals.ts';
 import { readTestInstallation } from './installation.ts';
-import { advisingStreams } from '../cli/advice.ts';
+import type { CommandIo } from '../cli/io.ts';
 
 const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf };
 
@@ -36,11 +37,8 @@ export interface TestCommandOptions extends KubeconfigFlags {
   readonly scale: string;
 }
 
-export interface TestCommandIo {
+export interface TestCommandIo extends Pick<CommandIo, 'stdout' | 'stderr' | 'env'> {
   readonly stdin: AsyncIterable<string | Uint8Array>;
-  readonly stdout: TextOutputStream;
-  readonly stderr: TextOutputStream;
-  readonly env: NodeJS.ProcessEnv;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Aborts at Ctrl-C, so that a run on a cluster can remove its objects. */
   readonly signal: AbortSignal;
@@ -52,13 +50,10 @@ type Settings = Omit<TestCommandOptions, 'scale'> & { readonly scale: number; re
  * Runs the suites, and resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a suite is invalid.
  * @throws LockwardenError for invalid flags, or a file that cannot be read
  */
-export async function runTestCommand(
-  options: TestCommandOptions,
-  io: TestCommandIo = processIo(),
-): Promise<number> {
+export async function runTestCommand(options: TestCommandOptions, io: TestCommandIo): Promise<number> {
   const settings = settingsOf(options);
   try {
-    return await (settings.watch ? runOnChanges : runOnce)(settings, io);
+    return await (settings.watch ? runOnChanges(settings, io) : runOnce(settings, io));
   } catch (error) {
     if (!io.signal.aborted) throw error;
     const removed = settings.cluster ? '; their objects were removed' : '';
@@ -67,10 +62,10 @@ export async function runTestCommand(
   }
 }
 
-function processIo(): TestCommandIo {
-  const { stdin, env } = process;
+/** Makes Ctrl-C end the run, and the reading of standard input. */
+export function interruptible(io: CommandIo): TestCommandIo {
   const signal = abortOnSignal();
-  return { stdin: addAbortSignal(signal, stdin), ...advisingStreams(), env, clock: systemClock(), signal };
+  return { ...io, stdin: addAbortSignal(signal, process.stdin), signal };
 }
 
 function settingsOf(options: TestCommandOptions): Settings {
@@ -142,7 +137,14 @@ async function readSuites(
   io: TestCommandIo,
   watch?: FileWatch,
 ): Promise<{ valid: Suite[]; invalid: SuiteResult[] }> {
-  const warn = (message: string): unknown => io.stderr.write(`lockwarden: ${printable(message)}\n`);
+  const printed = new Set<string>();
+  // Suites that share a file have the same remarks about it.
+  const printOnce = (line: string): void => {
+    if (!printed.has(line)) io.stderr.write(`${printable(line)}\n`);
+    printed.add(line);
+  };
+  const warn = (message: string): void => printOnce(`lockwarden: ${message}`);
+  const run = new RunFiles();
   const valid: Suite[] = [];
   const invalid: SuiteResult[] = [];
   const found = paths.flatMap((each) => findSuites(each, warn));
@@ -153,10 +155,10 @@ async function readSuites(
       invalid.push(invalidSuiteResult(path, error.message));
     });
     if (text === undefined) continue;
-    const { suite, faults, warnings = [], files } = readSuite(path, text);
+    const { suite, faults, warnings = [], files } = readSuite(path, text, run);
     watch?.followFiles(files);
     const lines = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
-    for (const line of lines) io.stderr.write(`${printable(line)}\n`);
+    for (const line of lines) printOnce(line);
     for (const { file, line, column, message } of warnings) warn(`${file}:${line}:${column}: ${message}`);
     if (suite === null) invalid.push(invalidSuiteResult(path, lines.join('; ')));
     else valid.push(suite);

@@ -1,12 +1,14 @@
 /** Compares the files that a suite reads with what their kustomizations would apply. */
 import { dirname, relative, sep } from 'node:path';
 import { textAt } from '../../core/locks/json.ts';
-import { isPolicy } from '../../features/lint/read-policy.ts';
+import { isPolicy } from '../../inspect/policy-files/read-policy.ts';
 import { quoteValue, type Manifest } from '../../text/input/manifests.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { isNamespace, nearestKustomization, objectsOfKustomization } from './kustomization.ts';
+import type { RunFiles } from './run-files.ts';
 
 interface SuiteSources {
+  readonly run: RunFiles;
   /** The objects in the suite's files. */
   readonly manifests: readonly Manifest[];
   /** The kustomizations in the folders that the suite names. */
@@ -30,15 +32,18 @@ export function isPolicyOrFence(manifest: Manifest): boolean {
  * Finds where kustomize would apply something other than what the suite reads. Only the kustomizations in the named folders, and the
  * nearest one at or above each file, count, so a base can be tested without its overlays.
  */
-export function differencesFromRendered({ manifests, named, labelKeys }: SuiteSources): Differences {
+export function differencesFromRendered({ run, manifests, named, labelKeys }: SuiteSources): Differences {
   const read = new Set(manifests.map(({ file }) => file));
   const files = [
-    ...new Set([...named, ...[...read].flatMap((file) => nearestKustomization(dirname(file)) ?? [])]),
+    ...new Set([
+      ...named,
+      ...[...read].flatMap((file) => run.once(nearestKustomization, dirname(file)) ?? []),
+    ]),
   ];
   const found: Differences = { errors: [], warnings: [], files };
   const included = new Set<string>();
   for (const file of files) {
-    const objects = objectsOfKustomization(file, labelKeys)
+    const objects = objectsOfKustomization(file, labelKeys, run)
       .filter((each) => isPolicyOrFence(each) || (isNamespace(each) && labelKeys.length > 0))
       .filter((each) => named.has(file) || read.has(each.file));
     for (const each of objects) included.add(each.file);

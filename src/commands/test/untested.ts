@@ -1,3 +1,4 @@
+/** Finds the policies and fences that suites name, but that no test tries. */
 import { describeFence } from '../../features/fences/api.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Suite } from './suite.ts';

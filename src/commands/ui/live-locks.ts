@@ -5,11 +5,13 @@ import { isTransientError, KubeError } from '../../kube-client/errors.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { testNamespacePrefix } from '../../policy/test-namespaces.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
-import type { LossWithFacts } from '../../features/diagnosis/incident-record.ts';
-import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
+import type { LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
+import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
 import { clipPeriods, mergePeriods, type TimePeriod } from '../../features/summary/coverage.ts';
 import { recordTextLengthMax } from '../../webhook/log/record-schema.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
+import { timerSleep } from '../../runtime/ports.ts';
+import { shortenHolder } from '../../text/print/cells.ts';
 import { printable } from '../../text/print/text.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
 import type { ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
@@ -19,16 +21,15 @@ import {
   worstOtherProblem,
   type ClusterAssessment,
   type ProtectionVerdict,
-} from '../../inspect/cluster/assessment.ts';
-import { readDeniedMessage } from '../../inspect/cluster/doubt-words.ts';
-import { kubeconfigOf } from '../../inspect/cluster/connect.ts';
-import { unreadDataLines, type UnreadData } from '../../inspect/cluster/limits.ts';
-import type { LockedOutLock } from '../../inspect/cluster/lockouts.ts';
-import { readClusterSnapshot, type LoadedSnapshot } from '../../inspect/cluster/read-cluster.ts';
-import type { ReadScope } from '../../inspect/cluster/read.ts';
+} from '../../inspect/cluster/checks/assessment.ts';
+import { readDeniedMessage } from '../../inspect/cluster/checks/doubt-words.ts';
+import { kubeconfigOf } from '../../inspect/cluster/reading/connect.ts';
+import { unreadDataLines, type UnreadData } from '../../inspect/cluster/snapshot/limits.ts';
+import type { LockedOutLock } from '../../inspect/cluster/checks/lockouts.ts';
+import { readClusterSnapshot, type LoadedSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
+import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
-import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
+import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
 import {
   loggedLockKey,
   parseLoggedHolderChange,
@@ -38,16 +39,20 @@ import {
 } from '../../inspect/logs/entry.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { isChangeLogged, withoutFailedCreations } from '../../inspect/logs/sightings.ts';
+import { periodBefore } from '../../inspect/logs/asked-period.ts';
 import { LogCollector } from '../../inspect/logs/collector.ts';
 import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
 import { followLogs } from '../../inspect/logs/read.ts';
 import type { CurrentHolder } from '../../inspect/logs/timeline.ts';
-import { protectionCell } from '../locks/locks-columns.ts';
+import { holderCell, protectionCell } from '../locks/locks-columns.ts';
 import { isExcludedByDesign } from '../locks/locks-summary.ts';
+import type { Contact } from './contact.ts';
+import { CurrentCluster } from './current-cluster.ts';
+import { heldSinceMs } from './held-since.ts';
 
 /** A lock that exists in the cluster, or appears in lockwarden's logs. */
 export interface ShownLock extends LoggedLockName {
-  /** The lock's row in `lockwarden locks`. Null if the lock does not exist any more. */
+  /** The lock's row in `lockwarden locks`. Null if the lock does not exist: it was deleted, or its creation was rejected. */
   readonly row: LockRow | null;
   readonly now: CurrentHolder;
   readonly createdMs?: number | null;
@@ -74,24 +79,41 @@ export interface UiPageContent {
   readonly context: string;
   /** The current time by the API server's clock. */
   readonly nowMs: number;
+  /** The time of the cluster's last answer, by the same clock. */
+  readonly answeredMs: number;
+  /** For how long the content is current, counted from when it was asked for. Not above 0 if it has expired. */
+  readonly currentForMs: number;
   /** Set while the connection to the cluster is lost. The page then shows the locks as they were last seen. */
   readonly isOutdated?: boolean;
   readonly locks: readonly ShownLock[];
   readonly protection: ShownProtection;
   /** The periods that lockwarden's logs cover, in which all rejections are known. */
   readonly seen: readonly TimePeriod[];
+  /** Where the rejections come from; by default lockwarden's pods. */
+  readonly logSource?: 'pods' | 'files';
   /** The periods in which the page itself has watched the locks, and so knows their holders. */
   readonly watched?: readonly TimePeriod[];
   readonly caveats: readonly string[];
 }
 
+/** Content that was built, and the contact with the cluster on which it depends. */
+interface BuiltContent {
+  readonly content: Omit<UiPageContent, 'answeredMs' | 'currentForMs'>;
+  readonly contact: Contact;
+  readonly cachedUntil: number;
+}
+
 /**
  * LIMIT: the content is cached for a second, which feels immediate, or for longer if building it would take more than a tenth of the time;
- * 10,000 locks take half a second.
+ * 10,000 locks take half a second. After `maxMs`, a suspension would show too late.
  */
-const contentMs = 1_000;
-const contentPart = 0.1;
-/** LIMIT: the longest time window is one day, so logs are read only that far back. */
+const cache = { minMs: 1_000, maxMs: 4_000, share: 0.1 };
+/**
+ * LIMIT: how long a request waits for the cluster. A current page must be answered well before it expires. An expired one has nothing to
+ * lose, and is more useful with fresh content.
+ */
+const patienceMs = { current: 1_000, expired: 5_000 };
+/** LIMIT: the pods' logs are read one day back. */
 export const uiHistoryMs = 86_400_000;
 /** LIMIT: this many watched changes of holder are a busy cluster's day. Older ones are in the log. */
 const changesMax = 10_000;
@@ -100,28 +122,25 @@ const logRetryMs = 15_000;
 /** LIMIT: the back-off after a transient error. Each attempt asks for a day of logs, so a busy API server should get few. */
 const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 
-/** LIMIT: how often lockwarden's health is read, which takes a dozen small requests. A suspension takes effect within the same time. */
-const objectsEveryMs = 3_000;
-
 /** Watches a cluster's locks and follows lockwarden's logs, to keep the page's content current. */
 export class LiveLocks {
   readonly #context: string;
   readonly #scope: ReadScope;
   readonly #store: LockHistoryStore;
-  readonly #cluster: WatchedCluster;
+  readonly #cluster: CurrentCluster;
+  readonly #logSource: 'pods' | 'files';
   readonly #io: LogReaderIo;
   readonly #stopping = new AbortController();
   readonly #logs = new NewestLogEntries();
   readonly #thefts = new NewestLogEntries();
-  readonly #observed: LossWithFacts[] = [];
+  readonly #losses: LossWithFacts[] = [];
   /** The periods in which the locks were watched. The last one ends at infinity while the watch is live. */
   #watched: readonly TimePeriod[];
-  #liveMs: number;
+  #lastLiveMs: number;
   #watchedChanges: readonly LoggedHolderChange[] = [];
   readonly #logErrors = new Map<LogSourceOptions, UnreadData>();
   readonly #collectors = new Map<LogSourceOptions, LogCollector>();
-  #content: Promise<UiPageContent> | null = null;
-  #contentUntil = Infinity;
+  #built: BuiltContent | null = null;
 
   /**
    * Reads the cluster once, and begins to watch it.
@@ -151,9 +170,10 @@ export class LiveLocks {
     this.#scope = scope;
     this.#store = read.loader.locks;
     this.#io = io;
-    this.#liveMs = this.#serverMs();
-    this.#watched = [{ fromMs: this.#liveMs, toMs: Infinity }];
-    this.#cluster = new WatchedCluster(scope, read, { objectsEveryMs, wrote: (seen) => this.#onWrite(seen) });
+    this.#lastLiveMs = this.#serverMs();
+    this.#watched = [{ fromMs: this.#lastLiveMs, toMs: Infinity }];
+    this.#cluster = new CurrentCluster(scope, read, (seen) => this.#onWrite(seen));
+    this.#logSource = options.files.length === 0 ? 'pods' : 'files';
     // Follow each file separately, so that retrying one does not open the others again.
     for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
     if (options.files.length === 0) void this.#followLogs(options);
@@ -161,74 +181,87 @@ export class LiveLocks {
 
   /** Rejects when the watches of all kinds of lock have failed for good. */
   get watching(): Promise<unknown> {
-    return this.#cluster.failed;
+    return this.#cluster.watched.failed;
   }
 
-  /**
-   * Returns the page's content, which is cached briefly. Concurrent callers share one read, so that requests do not pile up if the API
-   * server hangs.
-   */
-  content(): Promise<UiPageContent> {
-    if (this.#content === null || this.#io.clock.monotonicMs() >= this.#contentUntil) {
-      this.#contentUntil = Infinity;
-      this.#content = this.#readContent();
-      this.#content.catch(() => (this.#content = null));
-    }
-    return this.#content;
+  /** Reads what is due, and returns the page's content. A read that outlasts `waitMs` goes on, and a later call gets its result. */
+  async content(
+    waitMs = patienceMs[this.#cluster.contact.hasExpired ? 'expired' : 'current'],
+  ): Promise<UiPageContent> {
+    const askedAt = this.#io.clock.monotonicMs();
+    await Promise.race([this.#cluster.refresh(), timerSleep(waitMs, new AbortController().signal)]);
+    return this.#latest(askedAt);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#cluster.stop();
+    await this.#cluster.watched.stop();
     this.#scope.client.close();
   }
 
-  async #readContent(): Promise<UiPageContent> {
+  #latest(askedAt: MonotonicMs): UiPageContent {
+    const hasSameContact = this.#built?.contact === this.#cluster.contact;
+    if (this.#built === null || !hasSameContact || this.#io.clock.monotonicMs() >= this.#built.cachedUntil)
+      this.#built = this.#build();
+    const { content, contact } = this.#built;
+    return {
+      ...content,
+      answeredMs: this.#serverMs(contact.renewedAt),
+      currentForMs: contact.hasExpired ? 0 : contact.expiresAt - askedAt,
+    };
+  }
+
+  #build(): BuiltContent {
     const { clock } = this.#io;
-    const snapshot = await this.#cluster.next();
+    const { contact, watched } = this.#cluster;
+    const snapshot = this.#cluster.snapshot();
     const atMs = clock.monotonicMs();
     const assessment = assessCluster(snapshot);
     const nowMs = this.#serverMs();
-    if (this.#cluster.isLive) this.#liveMs = nowMs;
-    this.#watched = this.#cluster.isLive
+    if (watched.isLive) this.#lastLiveMs = nowMs;
+    this.#watched = watched.isLive
       ? mergePeriods([...this.#watched, { fromMs: nowMs, toMs: Infinity }])
-      : clipPeriods({ fromMs: 0, toMs: this.#liveMs }, this.#watched);
-    const question = { fromMs: nowMs - uiHistoryMs, nowMs: this.#liveMs, namespace: null };
+      : clipPeriods({ fromMs: 0, toMs: this.#lastLiveMs }, this.#watched);
+    const question = { fromMs: nowMs - uiHistoryMs, nowMs: this.#lastLiveMs, namespace: null };
     const content = {
       context: this.#context,
       nowMs,
-      isOutdated: !this.#cluster.isLive,
+      isOutdated: !watched.isLive,
+      logSource: this.#logSource,
       seen: [...this.#collectors.values()].flatMap((each) => each.coverage(question).seen),
       watched: this.#watched,
       locks: this.#locks(snapshot, assessment.rows),
       protection: shownProtectionOf(snapshot, assessment),
       caveats: unreadDataLines([...unreadDataOf(snapshot), ...this.#logErrors.values()]),
     };
-    this.#contentUntil = atMs + Math.max(contentMs, (clock.monotonicMs() - atMs) / contentPart);
-    return content;
+    const cachedMs = Math.max(cache.minMs, (clock.monotonicMs() - atMs) / cache.share);
+    return { content, contact, cachedUntil: atMs + Math.min(cachedMs, cache.maxMs) };
   }
 
   #locks({ seenAt }: ClusterSnapshot, rows: readonly LockRow[]): readonly ShownLock[] {
     const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
       loggedLockKey(record),
     );
-    const observed = Map.groupBy(this.#observed, ({ loss }) => loss.lock);
+    const observed = Map.groupBy(this.#losses, ({ loss }) => loss.lock);
     const existing = rows.map((row): ShownLock => {
       const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
       const entries = withoutDuplicateChanges(byLock.get(loggedLockKey(lock)) ?? []);
       byLock.delete(loggedLockKey(lock));
-      const createdMs = this.#store.get(row)?.last?.state.createdAt ?? null;
+      const history = this.#store.get(row);
+      const createdMs = history?.last?.state.createdAt ?? null;
+      const holder = this.#holderOf(row);
+      const sinceMs = holder === null || history === null ? null : heldSinceMs(holder, history, entries);
       return {
         ...lock,
         row,
         createdMs,
-        now: { ...this.#currentHolder(row), expiredMs: this.#expiredMs(row, seenAt[row.kind]) },
+        now: { holder, sinceMs, expiredMs: this.#expiredMs(row, seenAt[row.kind]) },
         entries,
         observed: observed.get(loggedLockName(lock)),
       };
     });
     const now = { holder: null, sinceMs: null, expiredMs: null };
-    const deleted = [...byLock.values()].map((entries): ShownLock => {
+    const absent = [...byLock.values()].map((entries): ShownLock => {
       const [{ record }] = entries as [LockLogEntry];
       const { lockKind, namespace, name } = record;
       return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
@@ -237,19 +270,15 @@ export class LiveLocks {
     const isReal = ({ namespace, entries }: ShownLock): boolean =>
       !namespace.startsWith(testNamespacePrefix) || entries.some(({ kind }) => kind === 'rejection');
     const thefts = new Map(this.#thefts.entries().map((theft) => [loggedLockKey(theft.record), theft]));
-    return [...existing, ...deleted.filter(isReal)].map((lock) => ({
+    return [...existing, ...absent.filter(isReal)].map((lock) => ({
       ...lock,
       theft: thefts.get(loggedLockKey(lock)),
     }));
   }
 
-  #currentHolder(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
-    const record = this.#store.get(lock)?.record ?? null;
-    const holder = record?.holder ?? null;
-    return {
-      holder: holder === null ? null : printable(holder, recordTextLengthMax),
-      sinceMs: holder === null ? null : (record?.acquireTime?.at ?? null),
-    };
+  #holderOf(lock: LockRef): string | null {
+    const holder = this.#store.get(lock)?.record?.holder ?? null;
+    return holder === null ? null : printable(holder, recordTextLengthMax);
   }
 
   #expiredMs({ lease, leaseDurationMs, renewedAgoMs }: LockRow, seenAt: MonotonicMs): number | null {
@@ -263,14 +292,12 @@ export class LiveLocks {
    */
   #onWrite(seen: ObservedLockWrite): void {
     const { kind, namespace, name } = seen.lock;
-    const { holder } = this.#currentHolder(seen.lock);
+    const holder = this.#holderOf(seen.lock);
     this.#store.wrote(seen);
-    const { holder: newHolder } = this.#currentHolder(seen.lock);
+    const newHolder = this.#holderOf(seen.lock);
     if (holder === newHolder) return;
-    const change = parseLoggedHolderChange(
-      { lockKind: kind, namespace, name, holder, newHolder },
-      this.#serverMs(),
-    );
+    const record = { lockKind: kind, namespace, name, holder, newHolder };
+    const change = parseLoggedHolderChange(record, this.#serverMs());
     if (change !== null) this.#watchedChanges = [...this.#watchedChanges.slice(1 - changesMax), change];
   }
 
@@ -281,7 +308,8 @@ export class LiveLocks {
       if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
     };
     const onLoss = (loss: LossWithFacts): void => {
-      if (this.#observed.push(loss) > changesMax) this.#observed.shift();
+      this.#losses.push(loss);
+      if (this.#losses.length > changesMax) this.#losses.shift();
     };
     const backoff = new Backoff(logRetries);
     while (!signal.aborted) {
@@ -289,7 +317,8 @@ export class LiveLocks {
         this.#logErrors.delete(options);
         const collector = new LogCollector({ onEntry, onLoss, onTheft: (theft) => this.#thefts.add(theft) });
         this.#collectors.set(options, collector);
-        await followLogs({ ...options, sinceMs: uiHistoryMs }, this.#io, collector, signal);
+        const period = periodBefore(this.#serverMs(), uiHistoryMs);
+        await followLogs({ ...options, period }, this.#io, collector, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
@@ -312,10 +341,17 @@ export class LiveLocks {
   }
 }
 
-/** Names a lock's protection in the words of `lockwarden locks`, or says that it is excluded or deleted. */
+export const rowLabels = { excluded: 'excluded', absent: 'absent' };
+
+/** Names a lock's protection in the words of `lockwarden locks`, or says that it is excluded or does not exist. */
 export function protectionLabel(row: LockRow | null): string {
-  if (row === null) return 'deleted';
-  return isExcludedByDesign(row) ? 'excluded' : protectionCell(row);
+  if (row === null) return rowLabels.absent;
+  return isExcludedByDesign(row) ? rowLabels.excluded : protectionCell(row);
+}
+
+/** Names a lock's holder as `lockwarden locks` does. If its pod is not known, the host in its identity stands for that. */
+export function holderLabel(row: LockRow): string {
+  return shortenHolder(holderCell(row));
 }
 
 export function shownProtectionOf(
@@ -326,7 +362,7 @@ export function shownProtectionOf(
   const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
   const notable = worstOtherProblem(causes);
   const counts = [...Map.groupBy(rows, protectionLabel)]
-    .toSorted(([a], [b]) => Number(a === 'excluded') - Number(b === 'excluded'))
+    .toSorted(([a], [b]) => Number(a === rowLabels.excluded) - Number(b === rowLabels.excluded))
     .map(([label, { length }]) => `${length} ${label}`);
   return {
     verdict: isDenied ? { ...verdict, sentence: readDeniedMessage } : verdict,
@@ -338,6 +374,7 @@ export function shownProtectionOf(
 
 /** Drops a watched change of holder if the log has it too, because the log also names the writer. */
 function withoutDuplicateChanges(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
+  // A watched change has no `reviewUid`.
   const logged = withoutFailedCreations(entries).filter(({ record }) => record.reviewUid !== '');
   return entries.filter(
     (entry) => entry.kind === 'rejection' || entry.record.reviewUid !== '' || !isChangeLogged(logged, entry),

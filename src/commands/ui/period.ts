@@ -1,7 +1,7 @@
 /** Computes the period that the timelines of `lockwarden ui` show. Pure. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 import { subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
-import { protectionLabel, uiHistoryMs, type ShownLock, type UiPageContent } from './live-locks.ts';
+import { protectionLabel, rowLabels, uiHistoryMs, type ShownLock, type UiPageContent } from './live-locks.ts';
 
 /** The time windows that the user can choose, by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
@@ -11,11 +11,18 @@ export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number
   '1h': [3_600_000, 'Last hour'],
   '6h': [21_600_000, 'Last 6 hours'],
   '24h': [uiHistoryMs, 'Last 24 hours'],
+  all: [Infinity, 'All records'],
 };
 export const defaultTimeWindow = 'auto';
 
-export const timeWindowLengthMs = (window: string): number =>
-  selectableTimeWindows[window]?.[0] ?? uiHistoryMs;
+/** Log files may be older than a day, so one window has no limit. */
+export const widestTimeWindow = 'all';
+
+const timeWindowLengthMs = (window: string): number => selectableTimeWindows[window]?.[0] ?? uiHistoryMs;
+
+export function timeWindowStartMs(window: string, { nowMs }: Pick<UiPageContent, 'nowMs'>): number {
+  return nowMs - timeWindowLengthMs(window);
+}
 
 /** LIMIT: the timelines advance at this interval, because a drawing that moves more often is distracting. */
 const redrawEveryMs = 5_000;
@@ -47,11 +54,28 @@ export function describeWatch(content: Seen): string {
   return `Watched since ${since.toISOString().slice(11, 16)} UTC${day}${gaps.length > 0 ? ', with gaps' : ''}`;
 }
 
-/** The period that the timelines cover: the chosen window, or for `auto` as much of the last hour as the locks' events need. */
+const whyLogsAreMissing = {
+  pods: 'a pod’s log is gone with the pod, as after a rollout or a drain',
+  files: 'the files do not cover them',
+};
+
+/** Warns if the logs do not cover the chosen window, so that a lock without rejections is not taken for a quiet one. Otherwise empty. */
+export function describeMissingLogs(
+  { nowMs, seen, locks, logSource = 'pods' }: UiPageContent,
+  window: string,
+): string {
+  const hasRecords = locks.some(({ entries }) => entries.some(({ kind }) => kind === 'rejection'));
+  if (seen.length === 0 && !hasRecords) return 'No log covers this time, so rejections are not known.';
+  const fromMs = nowMs - Math.min(timeWindowLengthMs(window), uiHistoryMs);
+  if (subtractPeriods([{ fromMs, toMs: nowMs }], seen).length === 0) return '';
+  return `Rejections at other times may be missing: ${whyLogsAreMissing[logSource]}.`;
+}
+
+/** The period that the timelines cover: the chosen window, or for `auto` and `all` as much of it as the locks' events need. */
 export function periodToDraw(locks: readonly ShownLock[], window: string, content: Seen): TimePeriod {
   const toMs = Math.ceil(content.nowMs / redrawEveryMs) * redrawEveryMs;
   const fromMs = toMs - timeWindowLengthMs(window);
-  if (window !== 'auto') return { fromMs, toMs };
+  if (window !== defaultTimeWindow && window !== widestTimeWindow) return { fromMs, toMs };
   const oldestOf = (times: readonly (number | null | undefined)[]): number =>
     times.reduce<number>(
       (oldest, ms) => (ms != null && ms >= fromMs ? Math.min(oldest, ms) : oldest),
@@ -62,10 +86,9 @@ export function periodToDraw(locks: readonly ShownLock[], window: string, conten
     loggedMs,
     ...locks.flatMap(({ createdMs, now }) => [createdMs, now.sinceMs, now.expiredMs]),
   ]);
-  const oldestMs = Math.min(
-    loggedMs,
-    Math.max(watchedSinceMs(content), eventMs === Infinity ? fromMs : eventMs),
-  );
+  // Only a log entry extends the period to before the watch began. `oldestOf` is Infinity if the window has no event.
+  const watchedEventMs = Math.max(watchedSinceMs(content), eventMs === Infinity ? fromMs : eventMs);
+  const oldestMs = Math.min(loggedMs, watchedEventMs);
   const steps = Math.ceil((Math.max(0, toMs - oldestMs) + redrawEveryMs) / stepMs);
   return { fromMs: Math.max(fromMs, toMs - steps * stepMs), toMs };
 }
@@ -77,14 +100,32 @@ export function periodToDraw(locks: readonly ShownLock[], window: string, conten
 export function timelineToDraw(
   { entries, now, observed, createdMs = null, ...lock }: ShownLock,
   period: TimePeriod,
-  { seen, watched = [] }: Seen,
+  { nowMs, seen, watched = [] }: Seen,
 ): LockTimeline {
-  const isFirst = createdMs !== null && entries.every(({ atMs }) => atMs >= createdMs - creationSlackMs);
-  const fromMs = isFirst ? Math.max(period.fromMs, createdMs) : period.fromMs;
+  const isFirstOfName =
+    createdMs !== null && entries.every(({ atMs }) => atMs >= createdMs - creationSlackMs);
+  const fromMs = isFirstOfName ? Math.max(period.fromMs, createdMs) : period.fromMs;
   // The logs say nothing about an excluded lock.
-  const isExcluded = protectionLabel(lock.row) === 'excluded' || lock.row?.isOlderInUse === true;
+  const isExcluded = protectionLabel(lock.row) === rowLabels.excluded || lock.row?.isOlderInUse === true;
   const gaps = subtractPeriods([period], isExcluded ? watched : [...seen, ...watched]);
-  const timeline = lockTimelineOf(lock, entries, { ...period, fromMs }, now, observed, gaps);
+  const timeline = lockTimelineOf(lock, entries, {
+    asked: { fromMs, toMs: nowMs },
+    now,
+    losses: observed,
+    gaps,
+  });
   const spans = timeline.spans.filter(({ kind }, index) => index > 0 || kind !== 'unknown');
-  return { ...timeline, spans, fromMs: period.fromMs };
+  return { ...timeline, spans, ...period };
+}
+
+/**
+ * Since when the present holder has led without a break in its timeline, whichever window is shown. Null if that is not known. A holder
+ * that goes on after its lease has expired keeps its `acquireTime`.
+ */
+export function leadsSinceMs(lock: ShownLock, content: Seen): number | null {
+  const { holder, sinceMs } = lock.now;
+  if (sinceMs === null) return null;
+  const { spans } = timelineToDraw(lock, { fromMs: sinceMs, toMs: content.nowMs }, content);
+  const lastBreak = spans.findLast((span) => span.kind !== 'unknown' && span.holder !== holder);
+  return lastBreak?.toMs ?? sinceMs;
 }

@@ -1,4 +1,3 @@
-/** In a bundle, tools/image/bundle.ts puts the text itself here. */
 import { readFileSync } from 'node:fs';
 
 /** The text of the script that keeps the page up to date in the browser. In a bundle, tools/image/bundle.ts puts the text itself here. */

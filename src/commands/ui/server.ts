@@ -4,15 +4,17 @@ import { parsePort } from '../../webhook/replica/config.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { listenOn } from '../../webhook/https/listen.ts';
-import { printingCaveats, locateLogSources, type ReviewIo, type SourceFlags } from '../cli/review-io.ts';
+import { withCaveatsPrinted, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
 import { createPageKey, pathBehindKey } from './key.ts';
 import { isFromAnotherUser } from './other-users.ts';
 import { uiPageCss } from './assets.ts';
 import { refreshScript } from './refresh-script.ts';
 import { LiveLocks } from './live-locks.ts';
-import { renderLockDetailPage, renderLockListPage, notFoundPage } from './page.ts';
+import { notFoundPage, renderLockDetailPage } from './lock-page.ts';
+import { renderLockListPage } from './page.ts';
+import type { CommandIo } from '../cli/io.ts';
 
-export interface UiOptions extends Omit<SourceFlags, 'cluster' | 'previous' | 'since'> {
+export interface UiOptions extends Omit<SourceFlags, 'cluster' | 'since' | 'until'> {
   readonly port: string;
 }
 
@@ -25,12 +27,12 @@ export interface RunningUiServer {
 }
 
 /** Serves the page on 127.0.0.1. Rejections come from the logs of lockwarden's pods, unless the options name files or `--live`. */
-export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Promise<RunningUiServer> {
+export async function serveUi({ port, ...options }: UiOptions, io: CommandIo): Promise<RunningUiServer> {
   const portNumber = parsePort('--port', port);
   const cluster = options.files.length === 0 && options.live !== true;
   const locks = await LiveLocks.start(
-    await locateLogSources({ ...options, cluster, previous: false }),
-    printingCaveats(io),
+    await locateLogSources({ ...options, cluster }, io),
+    withCaveatsPrinted(io),
   );
   const key = createPageKey();
   const server = createServer((request, response) => {
@@ -101,5 +103,5 @@ async function contentAt(locks: LiveLocks, path: string, params: URLSearchParams
   const content = await locks.content();
   const page =
     path === '/' ? renderLockListPage(content, params) : renderLockDetailPage(content, path, params);
-  return page === null ? [404, 'html', notFoundPage(content, path)] : [200, 'html', page];
+  return page === null ? [404, 'html', notFoundPage(content, path, params)] : [200, 'html', page];
 }

@@ -1,8 +1,8 @@
 /** `lockwarden ui`: serves a live page of a cluster's locks, with the permissions of the user's kubeconfig. */
-import { processReviewIo, type ReviewIo } from '../cli/review-io.ts';
 import { serveUi, type UiOptions } from './server.ts';
+import type { CommandIo } from '../cli/io.ts';
 
-export async function runUiCommand(options: UiOptions, io: ReviewIo = processReviewIo()): Promise<number> {
+export async function runUiCommand(options: UiOptions, io: CommandIo): Promise<number> {
   const served = await serveUi(options, io);
   try {
     io.stdout.write(`The locks are shown at ${served.url} until Ctrl-C.\n`);

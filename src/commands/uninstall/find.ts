@@ -1,8 +1,8 @@
-/** Lists the objects of groups. It reads only metadata, and so never the content of a Secret. */
+/** Lists the objects that `lockwarden uninstall` looks for (see parts.ts). It reads only metadata, and so never the content of a Secret. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
-import { forEachListed } from '../../inspect/cluster/read.ts';
+import { forEachListed } from '../../inspect/cluster/reading/read.ts';
 import type { ObjectGroup, UninstallStep } from './parts.ts';
 
 export interface FoundObject extends ObjectLocation<KubeObject> {

@@ -1,23 +1,24 @@
 /** Finds the namespaces that lockwarden is removed from, and the reasons to leave an installation alone. */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
-import { deploymentPlace } from '../../inspect/cluster/deployment-place.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { list } from '../../kube-client/list.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
-import { installerOf, sourceOf } from '../../kube-client/owner.ts';
+import { installerOf } from '../../kube-client/owner.ts';
 import { get } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { usageError } from '../../runtime/errors.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { joinWords } from '../../text/print/words.ts';
 import { withoutCallKey } from '../../core/names/call-path.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
-import { heartbeatLocation, readServerTimeMs } from '../../inspect/cluster/installation.ts';
 import {
-  ownBindingLocation,
-  selectorNamespaceOf,
-  serviceNamespaceOf,
-} from '../../inspect/cluster/own-namespace.ts';
+  heartbeatLocation,
+  readServerTimeMs,
+  deploymentPlace,
+} from '../../inspect/cluster/reading/installation.ts';
+import { ownBindingLocation } from '../../inspect/cluster/reading/own-namespace.ts';
+import { selectorNamespaceOf, serviceNamespaceOf } from '../../inspect/cluster/snapshot/own-objects.ts';
 
 /** Marks lockwarden's namespace during its removal, because the first steps delete the objects that name it. */
 export const uninstallingLabel = 'lockwarden.dev/uninstalling';
@@ -58,16 +59,17 @@ export async function locateInstallation(
 
   const read = names.map((each) => get(client, deploymentPlace(each)));
   const running = (await Promise.all(read)).filter((each) => each !== null);
-  const homes = running.map(({ metadata }) => metadata?.namespace ?? '');
-  if (homes.length > 1) return { names, obstacle: twoInstallations(homes) };
-  const [home = names[0] ?? namespace] = homes;
-  if (isGiven && !(homes.length > 0 ? homes : names).includes(namespace))
+  const runningIn = running.map(({ metadata }) => metadata?.namespace ?? '');
+  if (runningIn.length > 1) return { names, obstacle: twoInstallations(runningIn) };
+  const installedIn = runningIn.length > 0 ? runningIn : names;
+  const home = installedIn[0] ?? namespace;
+  if (isGiven && !installedIn.includes(namespace))
     throw usageError(
       `lockwarden is installed in \`${home}\`, not in \`${namespace}\`, so nothing was deleted. This command is for the whole cluster: leave out -n`,
     );
 
   const url = configuration?.webhooks?.[0]?.clientConfig?.url;
-  if (url !== undefined && homes.length === 0 && (await isHeartbeatLive(client, registered ?? home)))
+  if (url !== undefined && runningIn.length === 0 && (await isHeartbeatLive(client, registered ?? home)))
     return {
       names,
       obstacle: `A replica outside the cluster runs at ${withoutCallKey(url)}. ${stopReplica}`,
@@ -81,9 +83,9 @@ export async function locateInstallation(
 
 export const stopReplica = 'Stop that process, and run this command again.';
 
-function twoInstallations(homes: readonly string[]): string {
-  const where = joinWords(homes.map((each) => `\`${each}\``));
-  return `lockwarden is installed in ${where}, and these installations share all cluster-wide objects. Keep one first (docs/install-options.md#two-installations).`;
+function twoInstallations(runningIn: readonly string[]): string {
+  const where = joinWords(runningIn.map((each) => `\`${each}\``));
+  return `lockwarden is installed in ${where}, and these installations share all cluster-wide objects. Keep one first (docs/reference/installation.md#two-installations).`;
 }
 
 function managedByTool(object: KubeObject | null, field: readonly string[], home: string): string | null {
@@ -93,9 +95,9 @@ function managedByTool(object: KubeObject | null, field: readonly string[], home
     object?.metadata?.annotations ?? {};
   const first =
     owner.name === 'Helm' && release !== undefined
-      ? `Run \`helm uninstall ${release} -n ${namespace}\``
-      : `It comes from ${sourceOf(owner)}. Do the first three steps of docs/install-options.md#step-by-step`;
-  return `${owner.name} manages this installation. ${first}. Then \`lockwarden uninstall -n ${home}\` removes what is left.`;
+      ? `Run ${inlineStep`helm uninstall ${release} -n ${namespace}`}`
+      : `It comes from ${owner.source}. Remove it there first (docs/install.md#uninstall)`;
+  return `${owner.name} manages this installation. ${first}. Then ${inlineStep`lockwarden uninstall -n ${home}`} removes what is left.`;
 }
 
 /**

@@ -1,31 +1,31 @@
 /** Decides whether lockwarden's namespace may be deleted. The manifests label any namespace as theirs, so its content decides. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { KubeError } from '../../kube-client/errors.ts';
+import { KubeError, resultOrKubeError } from '../../kube-client/errors.ts';
 import type { KubeObject, Namespace } from '../../kube-client/objects.ts';
 import { ownerOf } from '../../kube-client/owner.ts';
 import type { Resource } from '../../kube-client/paths.ts';
-import { getApiGroups, getApiResources } from '../../kube-client/requests.ts';
+import { getApiResources } from '../../kube-client/requests.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { testMarkPrefix } from '../../policy/test-namespaces.ts';
-import { resultOrKubeError } from '../../inspect/cluster/read.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import { describeFound, findGroup, type FoundObject } from './find.ts';
 import { uninstallingLabel } from './locate.ts';
 import { someOf } from './words.ts';
+import { readServedApis } from '../../inspect/cluster/reading/read-fit.ts';
 
 /** The objects that Kubernetes puts into every namespace. */
 const automatic = ['serviceaccounts/default', 'configmaps/kube-root-ca.crt'];
 
-const claims = ['name', 'part-of'].map((each) => `app.kubernetes.io/${each}`);
+const ownerLabelKeys = ['name', 'part-of'].map((each) => `app.kubernetes.io/${each}`);
 
-function isClaimed({ metadata }: Namespace): boolean {
-  return claims.every((key) => metadata?.labels?.[key] === 'lockwarden');
+function isLabelledAsOwn({ metadata }: Namespace): boolean {
+  return ownerLabelKeys.every((key) => metadata?.labels?.[key] === 'lockwarden');
 }
 
 /** The keys of the labels that lockwarden has set, or that a later installation would obey. Those of Pod Security may be the user's. */
 export function ownLabelsOf(namespace: Namespace): readonly string[] {
   const keys = [enforcementLabel, uninstallingLabel];
-  if (isClaimed(namespace)) keys.push(...claims, 'app.kubernetes.io/version');
+  if (isLabelledAsOwn(namespace)) keys.push(...ownerLabelKeys, 'app.kubernetes.io/version');
   return Object.keys(namespace.metadata?.labels ?? {}).filter(
     (key) => keys.includes(key) || key.startsWith(testMarkPrefix),
   );
@@ -43,7 +43,7 @@ export async function reasonToKeep(
   const { name = '', deletionTimestamp } = namespace.metadata ?? {};
   if (deletionTimestamp) return null;
   if (name === 'default' || name.startsWith('kube-')) return 'it belongs to Kubernetes';
-  if (!isClaimed(namespace) && name !== defaultOwnNamespace) return 'lockwarden has not created it';
+  if (!isLabelledAsOwn(namespace) && name !== defaultOwnNamespace) return 'lockwarden has not created it';
   const owner = ownerOf(namespace, ['metadata']);
   if (owner !== null) return `${owner.name} manages it`;
   const content = await resultOrKubeError(findContent(client, name));
@@ -77,8 +77,7 @@ type NamedResource = Resource<KubeObject> & { readonly kind: string };
  * preferred version of its group.
  */
 async function namespacedResources(client: KubeClient): Promise<readonly NamedResource[]> {
-  const { groups = [] } = await getApiGroups(client);
-  const versions = groups.flatMap((each) => each.versions ?? []).flatMap((each) => each.groupVersion ?? []);
+  const versions = await readServedApis(client);
   const lists = ['v1', ...versions].map(async (apiVersion) =>
     ((await getApiResources(client, apiVersion)).resources ?? [])
       .filter(

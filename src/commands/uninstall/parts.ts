@@ -7,7 +7,6 @@
 import { caSecretName } from '../../certificates/secret-store.ts';
 import { canaryLeaseName } from '../../core/names/canary.ts';
 import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
-import { confiningBindingNames } from '../../features/stand-in/bindings.ts';
 import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';
 import type { Resource } from '../../kube-client/paths.ts';
 import * as kube from '../../kube-client/resources.ts';
@@ -17,6 +16,7 @@ import { anchorName, fenceAnchorName } from '../../webhook/registration/anchors.
 import { suspensionName } from '../../webhook/registration/suspension.ts';
 import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
 import {
+  confiningBindingNames,
   bypassesConfigMapName,
   webhookCopyConfigMapName,
   caConfigMapName,
@@ -26,13 +26,14 @@ import {
 } from '../../webhook/replica/names.ts';
 import { replicasConfigMapName } from '../../webhook/replica/presence.ts';
 import { crdPlace, crdResource, policyKinds } from '../cli/crds.ts';
+import { flowControlApi } from '../../inspect/cluster/reading/read-fit.ts';
 
-type Test = (metadata: ObjectMeta) => boolean;
+type Matcher = (metadata: ObjectMeta) => boolean;
 
 /** Some of the objects of one resource. */
 export interface ObjectGroup {
   readonly resource: Resource<KubeObject>;
-  readonly has: Test;
+  readonly has: Matcher;
 }
 
 export interface UninstallStep {
@@ -42,17 +43,17 @@ export interface UninstallStep {
   readonly groups: readonly ObjectGroup[];
 }
 
-const group = (resource: Resource<KubeObject>, ...tests: readonly Test[]): ObjectGroup => ({
+const group = (resource: Resource<KubeObject>, ...tests: readonly Matcher[]): ObjectGroup => ({
   resource,
   has: (metadata) => tests.some((test) => test(metadata)),
 });
-const of = (apiVersion: string, plural: string): Resource<KubeObject> => ({ apiVersion, plural });
+const resourceOf = (apiVersion: string, plural: string): Resource<KubeObject> => ({ apiVersion, plural });
 const named =
-  (...names: readonly string[]): Test =>
+  (...names: readonly string[]): Matcher =>
   ({ name = '' }) =>
     names.includes(name);
 /** Matches the name `lockwarden`, and `lockwarden-SUFFIX` for each suffix. */
-const own = (...suffixes: readonly string[]): Test =>
+const own = (...suffixes: readonly string[]): Matcher =>
   named('lockwarden', ...suffixes.map((each) => `lockwarden-${each}`));
 
 const isComponent = ({ labels = {} }: ObjectMeta, component: string): boolean =>
@@ -60,10 +61,10 @@ const isComponent = ({ labels = {} }: ObjectMeta, component: string): boolean =>
 const ownerName = ({ ownerReferences = [] }: ObjectMeta, kind: string): string | undefined =>
   ownerReferences.find((each) => each.kind === kind)?.name;
 
-const isReplicaSet: Test = (metadata) => ownerName(metadata, 'Deployment') === 'lockwarden';
-const isReplica: Test = (metadata) =>
+const isReplicaSet: Matcher = (metadata) => ownerName(metadata, 'Deployment') === 'lockwarden';
+const isReplica: Matcher = (metadata) =>
   ownerName(metadata, 'ReplicaSet') === `lockwarden-${metadata.labels?.['pod-template-hash'] ?? ''}`;
-const isProgram: Test = (metadata) =>
+const isProgramSecret: Matcher = (metadata) =>
   metadata.name?.startsWith('lockwarden-') === true &&
   metadata.labels?.['app.kubernetes.io/part-of'] === 'lockwarden' &&
   isComponent(metadata, 'program');
@@ -72,20 +73,20 @@ const isCertificate = named('lockwarden-ca', 'lockwarden-tls');
  * Matches the Secrets that cert-manager has issued for lockwarden. Without cert-manager, a Secret of such a name has a user's own
  * certificate.
  */
-const isIssued: Test = (metadata) =>
+const isIssued: Matcher = (metadata) =>
   isCertificate(metadata) && metadata.annotations?.['cert-manager.io/certificate-name'] === metadata.name;
-const isReleaseStop: Test = ({ name = '' }) => name.split('.')[0] === 'lockwarden-early-release-stopped';
+const isReleaseStop: Matcher = ({ name = '' }) => name.split('.')[0] === 'lockwarden-early-release-stopped';
 
-const isFence: Test = (metadata) =>
+const isFence: Matcher = (metadata) =>
   metadata.name?.startsWith(fencePolicyNamePrefix) === true && isComponent(metadata, 'fence');
-const isGeneratedFence: Test = (metadata) =>
+const isGeneratedFence: Matcher = (metadata) =>
   isFence(metadata) && metadata.labels?.['lockwarden.dev/kept-by'] === 'lockwarden';
 
+/** Also matches bindings with the policies' names, which an upgrade without pruning leaves. */
 const isStandIn = named(...Object.entries(confiningBindingNames).flat());
-const isLimit = named('lockwarden-limits', 'lockwarden-release-only');
+const isAccountLimit = named('lockwarden-limits', 'lockwarden-release-only');
 const isService = own('metrics', 'review');
 const boundRoles = ['fences', 'fence-reader', 'read-api'];
-const flowControl = 'flowcontrol.apiserver.k8s.io/v1';
 
 const calls = [group(kube.webhookConfigurations, named(webhookConfigurationName))];
 const standIn = [group(kube.admissionPolicyBindings, isStandIn)];
@@ -97,10 +98,10 @@ const clusterWide = [
     kube.clusterRoles,
     own(...boundRoles, 'failover', 'policies-view', 'policies-admin', 'review-reader'),
   ),
-  group(of(flowControl, 'flowschemas'), own('leases', 'lookups', 'facts')),
-  group(of(flowControl, 'prioritylevelconfigurations'), own()),
-  group(kube.admissionPolicyBindings, isLimit),
-  group(kube.admissionPolicies, isLimit, isStandIn),
+  group(resourceOf(flowControlApi, 'flowschemas'), own('leases', 'lookups', 'facts')),
+  group(resourceOf(flowControlApi, 'prioritylevelconfigurations'), own()),
+  group(kube.admissionPolicyBindings, isAccountLimit),
+  group(kube.admissionPolicies, isAccountLimit, isStandIn),
 ];
 
 const namespaced = [
@@ -113,16 +114,16 @@ const namespaced = [
   group(kube.pods, isReplica),
   group(kube.deployments, own()),
   group(kube.replicaSets, isReplicaSet),
-  group(of('v1', 'services'), isService),
+  group(resourceOf('v1', 'services'), isService),
   group(kube.endpoints, isService),
   group(kube.disruptionBudgets, own()),
   group(kube.networkPolicies, own()),
-  group(of('v1', 'resourcequotas'), named('lockwarden-critical-pods')),
-  group(of('monitoring.coreos.com/v1', 'servicemonitors'), own()),
-  group(of('monitoring.coreos.com/v1', 'prometheusrules'), own()),
-  group(of('cert-manager.io/v1', 'certificates'), isCertificate),
-  group(of('cert-manager.io/v1', 'issuers'), own('selfsigned')),
-  group(kube.secrets, named(caSecretName), isProgram, isIssued),
+  group(resourceOf('v1', 'resourcequotas'), named('lockwarden-critical-pods')),
+  group(resourceOf('monitoring.coreos.com/v1', 'servicemonitors'), own()),
+  group(resourceOf('monitoring.coreos.com/v1', 'prometheusrules'), own()),
+  group(resourceOf('cert-manager.io/v1', 'certificates'), isCertificate),
+  group(resourceOf('cert-manager.io/v1', 'issuers'), own('selfsigned')),
+  group(kube.secrets, named(caSecretName), isProgramSecret, isIssued),
   group(
     kube.configMaps,
     named(
@@ -142,7 +143,7 @@ const namespaced = [
   group(kube.roles, named(suspensionName)),
 ];
 
-const fences = (test: Test) => [
+const fences = (test: Matcher) => [
   group(kube.admissionPolicyBindings, test),
   group(kube.admissionPolicies, test),
 ];
@@ -161,7 +162,7 @@ export const handAppliedFences = group(
   (each) => isFence(each) && !isGeneratedFence(each),
 );
 
-/** The steps of docs/install-options.md#step-by-step. */
+/** The steps of docs/reference/installation.md#uninstall-step-by-step. */
 export function uninstallSteps(deletesPolicies: boolean): readonly UninstallStep[] {
   return [
     { title: 'Stop the calls', groups: calls },

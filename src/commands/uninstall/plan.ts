@@ -71,7 +71,7 @@ async function planNamespace(
   const labels = ownLabelsOf(namespace);
   const { groups = [], objects = [] } = steps.find((each) => each.isInNamespace) ?? {};
   if (labels.length === 0 && !objects.some((each) => each.namespace === name)) return null;
-  // It goes by the groups, because a replica may have created an object since they were listed.
+  // This matches the step's groups, and not its listed objects, because a replica may have created one since.
   const isDeleted = ({ apiVersion, plural, metadata }: FoundObject): boolean =>
     (deletesPolicies && groupOf(apiVersion) === apiGroup) ||
     groups.some(

@@ -1,10 +1,9 @@
-/** Carries out a plan. It waits only after the last step, because a fence rejects writes for as long as it exists. */
+/** Carries out the plan of `uninstall`. It waits only after the last step, because a fence rejects writes for as long as it exists. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { get, patch, remove } from '../../kube-client/requests.ts';
 import { namespaces, pods } from '../../kube-client/resources.ts';
-import { showProgress } from '../../text/print/progress.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { waitUntil } from '../cli/wait.ts';
@@ -75,7 +74,7 @@ async function untilGone(
   plan: UninstallPlan,
   deleted: readonly PlannedNamespace[],
 ): Promise<string | null> {
-  const { client, stderr, sleep } = removal;
+  const { client, sleep } = removal;
   const names = plan.namespaces.map(({ name }) => name);
   const swept = new Set<string>();
   let recreated: FoundObject | undefined;
@@ -96,8 +95,7 @@ async function untilGone(
     return `${someOf(left.map(describeFound))} to go`;
   };
   await sleep(settleMs);
-  const shown = showProgress(stderr);
-  const awaited = await waitUntil(check, { ...removal, shown, timeoutMs }).finally(shown.done);
+  const awaited = await waitUntil(check, { ...removal, timeoutMs });
   if (recreated !== undefined)
     return `Something recreates ${describeFound(recreated)}, such as a replica outside the cluster. ${stopReplica}`;
   return awaited === null ? null : `Gave up waiting for ${awaited}. To wait again, run the same command.`;

@@ -1,4 +1,4 @@
-/** Says what a plan deletes and keeps. Pure. */
+/** Says what `lockwarden uninstall` will delete and keep. Pure. */
 import { countWithNoun } from '../../text/print/words.ts';
 import type { PlannedNamespace, UninstallPlan } from './plan.ts';
 import { someOf } from './words.ts';

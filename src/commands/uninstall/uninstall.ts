@@ -4,14 +4,15 @@ import { KubeError } from '../../kube-client/errors.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
-import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
 import type { OwnNamespaceFlags } from '../cli/own-namespace.ts';
-import { processReviewIo, type ReviewIo } from '../cli/review-io.ts';
 import { locateInstallation } from './locate.ts';
-import { requireUninstallPermissions } from './permissions.ts';
 import { isEmptyPlan, readPlan, type UninstallPlan } from './plan.ts';
 import { removeAll } from './removal.ts';
 import { describePlan } from './text.ts';
+import type { CommandIo } from '../cli/io.ts';
+import { requireAccess, type Access } from '../cli/access.ts';
+import { namespaces as namespaceResource } from '../../kube-client/resources.ts';
 
 interface UninstallOptions extends OwnNamespaceFlags {
   /** lockwarden's own namespace. */
@@ -23,10 +24,7 @@ interface UninstallOptions extends OwnNamespaceFlags {
 const lineMax = 1_024;
 
 /** Uninstalls lockwarden from the kubeconfig's cluster. Resolves to 0 once it is gone, and to 1 if anything of it is left. */
-export async function runUninstallCommand(
-  options: UninstallOptions,
-  io: ReviewIo = processReviewIo(),
-): Promise<number> {
+export async function runUninstallCommand(options: UninstallOptions, io: CommandIo): Promise<number> {
   parseNamespace(options.namespace);
   const config = kubeconfigOf(options);
   return withKubeClient(config, (client) =>
@@ -42,7 +40,7 @@ export async function uninstall(
   client: KubeClient,
   cluster: string,
   { namespace, findsOwnNamespace, yes = false, deletePolicies = false }: UninstallOptions,
-  io: ReviewIo,
+  io: CommandIo,
 ): Promise<number> {
   if (!yes && !io.stdinIsTerminal)
     throw usageError(
@@ -58,11 +56,11 @@ export async function uninstall(
   let plan = await readPlan(client, names, deletePolicies);
   if (isEmptyPlan(plan))
     return stop(0, `lockwarden is not installed in ${cluster}, and has left nothing in \`${namespace}\`.`);
-  await requireUninstallPermissions(client, plan);
+  await requireAccess(client, 'nothing was deleted', accessNeededFor(plan));
   for (const line of [`This removes lockwarden from ${cluster}.`, ...describePlan(plan)]) say(line);
   if (!yes) {
     if (!(await agrees(io))) return stop(1, 'Nothing was deleted.');
-    // The question may have waited for long, and somebody may have moved into the namespace.
+    // The question may have waited for long, and somebody may have created objects in the namespace meanwhile.
     const agreed = deletedNamespaces(plan);
     plan = await readPlan(client, names, deletePolicies);
     if (deletedNamespaces(plan) !== agreed)
@@ -71,25 +69,36 @@ export async function uninstall(
         'Nothing was deleted, because the content of the namespace has changed. Run this command again.',
       );
   }
-  const left = await removeAll({ ...io, client, say }, plan).catch(interruption);
+  const left = await removeAll({ ...io, client, say }, plan).catch(describeInterruption);
   return left === null ? stop(0, 'lockwarden is uninstalled.') : stop(1, left);
+}
+
+/** The permissions that the plan needs. They are checked first, so that a missing one cannot leave half an installation. */
+function accessNeededFor(plan: UninstallPlan): readonly Access[] {
+  return [
+    ...plan.steps.flatMap(({ objects }) => objects.map((place) => ({ place, verbs: ['delete'] }))),
+    ...plan.namespaces.map(({ name, keptBecause }) => ({
+      place: { ...namespaceResource, name },
+      verbs: keptBecause === null ? ['patch', 'delete'] : ['patch'],
+    })),
+  ];
 }
 
 function deletedNamespaces({ namespaces }: UninstallPlan): string {
   return namespaces.flatMap(({ name, keptBecause }) => (keptBecause === null ? name : [])).join();
 }
 
-async function agrees(io: ReviewIo): Promise<boolean> {
+async function agrees(io: CommandIo): Promise<boolean> {
   io.stderr.write('Go on? [y/N] ');
   let typed = '';
-  for await (const chunk of io.stdin(new AbortController().signal)) {
+  for await (const chunk of io.stdin()) {
     typed += chunk.toString();
     if (typed.includes('\n')) break;
   }
   return /^y(?:es)?$/i.test(typed.trim());
 }
 
-function interruption(error: unknown): string {
+function describeInterruption(error: unknown): string {
   if (!(error instanceof KubeError)) throw error;
   return `lockwarden is not fully removed: ${error.message}. The same command finishes the work.`;
 }

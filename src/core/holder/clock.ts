@@ -54,14 +54,14 @@ function behindAtMs(state: LockState, stamp: ServerMs | null): number {
 }
 
 /**
- * Like `holderClockBehindMs`, for a lock that a replica watches. A replica keeps the stamp of a new holder or renew time, which is too old
- * for a holder that renews only its acquire time, and too new if another field manager has changed only the holder.
+ * Like `holderClockBehindMs`, for a lock that a replica watches. `stampedAt` dates the last write that changed the holder or the renew time.
+ * It is ignored if another write has set the time: the holder renews only its acquire time, or another field manager changed only the holder.
  */
 export function observedClockBehindMs({ state, stampedAt, term }: ObservedStoredLock): number {
   const acquireTime = lockRecordOf(state)?.acquireTime ?? null;
   const hasMoved = !isSameAcquireTime(term.acquireTime, acquireTime?.raw ?? null);
-  const isTakenLast = lastWrittenTime(state) === acquireTime;
-  const isOfOtherWrite = isTakenLast ? hasMoved : (stampedAt ?? 0) > (stampOfTime(state) ?? Infinity);
+  const usesAcquireTime = lastWrittenTime(state) === acquireTime;
+  const isOfOtherWrite = usesAcquireTime ? hasMoved : (stampedAt ?? 0) > (stampOfTime(state) ?? Infinity);
   return holderClockBehindMs(state, isOfOtherWrite ? null : stampedAt);
 }
 

@@ -23,7 +23,6 @@ interface Release {
 
 const leaseDurationSeconds = releasedLeaseDurationMs / 1_000;
 
-/** Builds the JSON Merge Patch that releases a lock. */
 export function releasePatch({ kind, object, isOfJava, atMs }: Release): JsonObject {
   const now = formatMicroTime(atMs);
   if (!hasRecordInAnnotation(kind))

@@ -33,30 +33,30 @@ import type { Interval, MonotonicMs } from '../time/time.ts';
 const shownWithinMs = 2_000;
 
 /**
- * Gathers what the replica knows for the decision on one write. `voidBefore` is when a clock last jumped; durations that began earlier have
- * no reliable upper bound.
+ * Gathers what the replica knows for the decision on one write. Durations that began before `clockJumpedAt` have no reliable upper
+ * bound.
  */
 export function recallFacts(
   memory: LockMemory,
   write: LockWrite,
   at: MonotonicMs,
   serverNow: Interval | null,
-  voidBefore: MonotonicMs | null,
+  clockJumpedAt: MonotonicMs | null,
 ): DecisionFacts {
   const { before } = write;
-  const taker = lockRecordOf(write.after)?.holder;
+  const newHolder = lockRecordOf(write.after)?.holder;
   const view = caughtUpMemory(memory, before, at);
   const merged = guardingTombstone(view, at, serverNow);
-  const tombstone = merged && tombstoneOf(view, merged, at, voidBefore);
-  const isUnsure = tombstone !== null && isWatchBehind(memory, before, serverNow);
-  const ofTaker = view.stored?.holder === taker ? view.stored : null;
-  const earlierLeasesMs = before && write.after && ofTaker && earlierLeasesOf(ofTaker, write.after);
+  const tombstone = merged && tombstoneOf(view, merged, at, clockJumpedAt);
+  const mayHaveMissedHolder = tombstone !== null && isWatchBehind(memory, before, serverNow);
+  const ofNewHolder = view.stored?.holder === newHolder ? view.stored : null;
+  const earlierLeasesMs = before && write.after && ofNewHolder && earlierLeasesOf(ofNewHolder, write.after);
   return {
     serverNow,
-    observation: before && observationFor(memory, before, at, voidBefore),
-    tombstone: isUnsure ? { ...tombstone, mayBeOver: true } : tombstone,
-    holderPods: bindingsFor(view, write, merged),
-    storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === taker)?.times ?? [],
+    observation: before && observationFor(memory, before, at, clockJumpedAt),
+    tombstone: mayHaveMissedHolder ? { ...tombstone, mayBeOver: true } : tombstone,
+    holderPods: knownHolderPodsFor(view, write, merged),
+    storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === newHolder)?.times ?? [],
     ...(earlierLeasesMs && { earlierLeasesMs }),
   };
 }
@@ -81,8 +81,8 @@ export function caughtUpMemory(memory: LockMemory, before: LockState | null, at:
   if (before !== null) return show(view, before);
   // A creation does not prove that the old object is gone: admission runs before the check for a name conflict.
   const { stored, heldAt, known } = view;
-  const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
-  const mayBeGone = stored !== null && (ended !== null || isTold || stored.state.terminating);
+  const isReportedGone = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
+  const mayBeGone = stored !== null && (ended !== null || isReportedGone || stored.state.terminating);
   return mayBeGone ? nextLockMemory(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
 }
 
@@ -96,8 +96,8 @@ function guardingTombstone(
   const fact = known.deleted !== null && known.deleted.version >= heldAt ? known.deleted : null;
   const tombstone = mergeTombstone(memory.tombstone, fact, at);
   if (tombstone === null) return null;
-  const { promise, spentBy } = tombstone;
-  const hasExpired = spentBy !== null && serverNow !== null && serverNow.min >= spentBy;
+  const { promise, expiredBy } = tombstone;
+  const hasExpired = expiredBy !== null && serverNow !== null && serverNow.min >= expiredBy;
   if (hasExpired) return null;
   // It is ignored if the stored object is older, or has a new lease of its own.
   const isStoredOlder = stored !== null && (stored.state.version ?? Infinity) < promise.version;
@@ -116,7 +116,7 @@ function tombstoneOf(
   { stored, unseenUntil, known }: LockMemory,
   { promise, by, holderPod }: MergedTombstone,
   at: MonotonicMs,
-  voidBefore: MonotonicMs | null,
+  clockJumpedAt: MonotonicMs | null,
 ): LeaseTombstone | null {
   if (isLegitimateEnd(by)) return null;
   // A free lock with a renew or acquire time suggests a missed holder, but only if it was recreated. One that was merely released still has
@@ -124,7 +124,7 @@ function tombstoneOf(
   const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
   return {
     state: promise.state,
-    observation: renewalObservationOf(promise, at, voidBefore),
+    observation: renewalObservationOf(promise, at, clockJumpedAt),
     attribution: by,
     holderPod: holderPodOf(promise, known.holderPodFacts) ?? holderPod,
     ...(mayBeOver && { mayBeOver }),
@@ -147,7 +147,7 @@ function isWatchBehind(
 }
 
 /** Gathers what is known about the holder's pod and the requester's pod. */
-function bindingsFor(
+function knownHolderPodsFor(
   { stored, known }: LockMemory,
   write: LockWrite,
   tombstone: MergedTombstone | null,
@@ -156,27 +156,27 @@ function bindingsFor(
   const pod = requesterPodOf(write.requester);
   const uid = pod?.uid ?? null;
   const held = write.before !== null && stored?.holder != null ? stored : null;
-  const authors = held === null ? [] : holderPodsOf(held, holderPodFacts);
-  const holderPod = lastKnownWriterPod(authors);
+  const writers = held === null ? [] : holderPodsOf(held, holderPodFacts);
+  const holderPod = lastKnownWriterPod(writers);
   // If the holder's pod is unknown, it proves nothing that the requester's pod once used another identity. It may have taken the lock under
   // a new one, in a write that another replica checked.
-  const isAuthorKnown = held === null ? knowsLastAuthor(tombstone, known) : authors.length > 0;
-  const asserted = lastIdentityOfPod(holderPodFacts, uid);
-  // But a pod that went by its own name does not go by another replica's, as right after it has handed the lock on.
-  const isSucceeded = pod !== null && passesToReplica(pod, asserted ?? '', held?.holder ?? '');
+  const isWriterKnown = held === null ? knowsLastWriter(tombstone, known) : writers.length > 0;
+  const lastIdentity = lastIdentityOfPod(holderPodFacts, uid);
+  // It does prove something if that identity had the pod's own name and the holder's has another replica's, as after a handover.
+  const isSucceededByReplica = pod !== null && passesToReplica(pod, lastIdentity ?? '', held?.holder ?? '');
   return {
     holderPod,
     takenBy: held && podThatTookLock(held, holderPodFacts),
     holderProcess: 'unasked',
-    requesterAsserted: isAuthorKnown || isSucceeded ? asserted : null,
-    requesterSuperseded: uid !== null && uid !== holderPod?.uid && authors.some((each) => each?.uid === uid),
+    requesterAsserted: isWriterKnown || isSucceededByReplica ? lastIdentity : null,
+    requesterSuperseded: uid !== null && uid !== holderPod?.uid && writers.some((each) => each?.uid === uid),
     ...(held && holderPod && isPodFactOutdated(held, holderPodFacts) && { isHolderPodOutdated: true }),
     ...(held && holderPod && wasHandedOn(held, holderPodFacts, holderPod) && { isHandedOn: true }),
   };
 }
 
 /** Whether it is known who wrote the lease of a tombstone. */
-function knowsLastAuthor(
+function knowsLastWriter(
   tombstone: MergedTombstone | null,
   { holderPodFacts }: LockMemory['known'],
 ): boolean {
@@ -189,14 +189,15 @@ function observationFor(
   { stored, admitted }: LockMemory,
   before: LockState,
   at: MonotonicMs,
-  voidBefore: MonotonicMs | null,
+  clockJumpedAt: MonotonicMs | null,
 ): RenewalObservation | null {
   const isSameObject = stored?.state.uid === before.uid;
   if (isSameObject && isSameRenewal(stored, renewalPairOf(before)))
-    return renewalObservationOf(stored, at, voidBefore);
+    return renewalObservationOf(stored, at, clockJumpedAt);
   const min = renewalAdmittedAt(admitted, stored, before);
-  if (min !== null) return renewalObservationOf({ since: { min, max: at }, stampedAt: null }, at, voidBefore);
+  if (min !== null)
+    return renewalObservationOf({ since: { min, max: at }, stampedAt: null }, at, clockJumpedAt);
   const isAheadOfWatch = isSameObject && (before.version ?? 0) > stored.version;
   if (!isAheadOfWatch) return null;
-  return { ...renewalObservationOf(stored, at, voidBefore), isOfEarlierRenewal: true };
+  return { ...renewalObservationOf(stored, at, clockJumpedAt), isOfEarlierRenewal: true };
 }

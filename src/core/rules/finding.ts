@@ -16,5 +16,4 @@ export interface RuleFinding {
   readonly policy?: string | undefined;
 }
 
-/** Checks one write, and returns a finding or null. */
 export type Rule = (context: RuleContext) => RuleFinding | null;

@@ -1,6 +1,6 @@
 /**
- * The format of the ConfigMap in which replicas compare the writes that they have allowed. Each has a key of its own. The field names
- * are stored in clusters, so they must not be renamed.
+ * The format of the ConfigMap in which replicas compare the writes that they have allowed. Each replica writes a key of its own. The
+ * field names are stored in clusters, so they must not be renamed.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -20,7 +20,7 @@ const entrySchema = z.object({
   notAllowed: z.array(z.string()),
   /** The latest bypasses that this replica has reported. */
   found: z.array(bypassSchema),
-  /** The hashes of the latest allowed writes. Older releases write neither this field nor those below it. */
+  /** The hashes of the latest allowed writes. A stored entry may lack this field and those below it. */
   allowed: z.array(z.string()).default([]),
   /** The hashes of allowed writes that released another pod's lock. In a watch event, they look like the holder's own release. */
   foreign: z.array(z.string()).optional(),
@@ -60,7 +60,6 @@ export function recentBypasses(configMap: ConfigMap, nowMs: number): readonly By
     .sort((a, b) => b.atMs - a.atMs);
 }
 
-/** The keys of the replicas whose entries are older than `bypassRetentionMs`. */
 export function outdatedBypassKeys(configMap: ConfigMap, nowMs: number): readonly string[] {
   return [...readBypassReports(configMap)].flatMap(([key, { atMs }]) =>
     nowMs - atMs > bypassRetentionMs ? key : [],

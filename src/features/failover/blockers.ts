@@ -101,5 +101,5 @@ export class ReleaseBlockers {
 }
 
 export function mayNotPatchMessage(namespace: string): string {
-  return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
+  return `lockwarden may not patch Leases in ${namespace} (docs/extras/failover.md has the command)`;
 }

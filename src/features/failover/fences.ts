@@ -84,15 +84,14 @@ export class HolderFenceChecker {
 
   /** Whether each entry of `writes` covers a namespace that exists. */
   async #hasNamespaces({ namespace: own, writes }: InstalledFence, signal: AbortSignal): Promise<boolean> {
-    const missing = writes.map((entry) => entry.namespaces ?? [own]).filter((names) => !names.includes(own));
-    const found = new Set<string>();
-    for (const name of new Set(missing.flat())) {
-      const isNeeded = missing.some(
-        (names) => names.includes(name) && !names.some((each) => found.has(each)),
-      );
-      if (isNeeded && (await this.#named(namespaces, name, signal)) !== null) found.add(name);
+    // The fence's own namespace exists. For each other entry, namespaces are read until one is found.
+    let unproven = writes.map((entry) => entry.namespaces ?? [own]).filter((names) => !names.includes(own));
+    for (const name of new Set(unproven.flat())) {
+      if (!unproven.some((names) => names.includes(name))) continue;
+      const found = await this.#named(namespaces, name, signal);
+      if (found !== null) unproven = unproven.filter((names) => !names.includes(name));
     }
-    return missing.every((names) => names.some((name) => found.has(name)));
+    return unproven.length === 0;
   }
 
   #bindings(isFresh: boolean): Promise<Bindings> {

@@ -6,12 +6,13 @@ import {
   isIdentityOfOneProcess,
   holderTermOf,
   whyCrashUnprovable,
+  type HolderTerm,
   type PodProcessStatus,
 } from '../../core/holder/process.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { dualLockMessage } from './dual-lock.ts';
-import { slowRhythm, type FenceCheckResult } from './plan.ts';
+import { slowRhythmMessage, type FenceCheckResult } from './plan.ts';
 import { leastSilenceMs } from './rhythm.ts';
 
 export interface FailoverForecastInput {
@@ -55,30 +56,38 @@ export function forecastFailover(held: FailoverForecastInput): FailoverForecast 
   if (action !== 'Record' && obstacle !== null) return waits(obstacle);
   if (held.pod === null) return waits('lockwarden has not seen a pod take it');
 
-  const pod = held.report ?? held.pod;
-  const noProof = whyCrashUnprovable(pod, { ...holderTerm, container });
-  const ended = container === null ? 'every container of its pod has' : `container ${container} has`;
-  // An identity without a generated UUID is usually the pod's name, which a restarted container uses again. Such a holder counts as dead
-  // only if the container will not restart.
-  const restart = isIdentityOfOneProcess(pod, holderTerm.holder) ? '' : ' and will not be started again';
-  const reported = `the kubelet reports within seconds that ${ended} ended${restart}${clockRemark(state)}`;
-  const unproven = noProof === null ? null : `no proof of a crash will come, because ${noProof}`;
-  if (action !== 'ReleaseSilent') return unproven === null ? { action, why: reported } : waits(unproven);
+  const proof = forecastProof(held.report ?? held.pod, { ...holderTerm, container }, state);
+  if (action !== 'ReleaseSilent') return { action: proof.isPossible ? action : 'Wait', why: proof.why };
   const noSilence = whySilenceFails(held);
   if (noSilence !== null)
-    return unproven === null
-      ? { action: 'Release', why: `${reported}; silence is not enough, because ${noSilence}` }
-      : waits(`${unproven}; and ${noSilence}`);
-  const otherwise = unproven === null ? `else once ${reported}` : `else not at all: ${unproven}`;
+    return proof.isPossible
+      ? { action: 'Release', why: `${proof.why}; silence is not enough, because ${noSilence}` }
+      : waits(`${proof.why}; and ${noSilence}`);
+  const otherwise = proof.isPossible ? `else once ${proof.why}` : `else not at all: ${proof.why}`;
   return {
     action,
     why: `after two missed renewals if a fence rejects its late writes and its recent renewals were frequent and regular, ${otherwise}`,
   };
 }
 
+/** Whether the status of the holder's pod could prove a crash, with a clause that says how, or why not. */
+function forecastProof(pod: PodRef | PodProcessStatus, term: HolderTerm, state: LockState) {
+  const reason = whyCrashUnprovable(pod, term);
+  if (reason !== null) return { isPossible: false, why: `no proof of a crash will come, because ${reason}` };
+  const what = term.container == null ? 'every container of its pod' : `container ${term.container}`;
+  // An identity without a generated UUID is usually the pod's name, which a restarted container uses again. Such a holder counts as dead
+  // only if the container will not restart.
+  const restart = isIdentityOfOneProcess(pod, term.holder) ? '' : ' and will not be started again';
+  const why = `the kubelet reports within seconds that ${what} has ended${restart}${clockRemarks[holderClockOf(state)]}`;
+  return { isPossible: true, why };
+}
+
+/** Why missed renewals alone cannot lead to a release. Null if they can. */
 function whySilenceFails({ fencing, state, gapMs = 0 }: FailoverForecastInput): string | null {
   if (fencing?.rejects === false) return fencing.why;
-  return leastSilenceMs(gapMs) >= (lockRecordOf(state)?.leaseDurationMs ?? Infinity) ? slowRhythm : null;
+  return leastSilenceMs(gapMs) >= (lockRecordOf(state)?.leaseDurationMs ?? Infinity)
+    ? slowRhythmMessage
+    : null;
 }
 
 export type NeededTermination = 'container' | 'pod';
@@ -87,21 +96,25 @@ export type NeededTermination = 'container' | 'pod';
  * What must end to prove the holder dead: its container, or its whole pod. Null if the holder's clock is wrong, which may prevent a proof.
  */
 export function neededTermination(pod: PodProcessStatus, state: LockState): NeededTermination | null {
-  if (clockRemark(state) !== '') return null;
+  if (holderClockOf(state) !== 'right') return null;
   return isIdentityOfOneProcess(pod, holderTermOf(state)?.holder ?? '') ? 'container' : 'pod';
 }
 
-/**
- * A warning to append if the holder's clock is wrong, and otherwise empty. A container's termination proves the holder dead only if it lies
- * after the last renewal by both the holder's clock and the API server's, and the node's clock may agree with either.
- */
-function clockRemark(state: LockState): string {
+function holderClockOf(state: LockState): keyof typeof clockRemarks {
   const behindMs = renewTimeBehindStampMs(state) ?? 0;
-  if (Math.abs(behindMs) <= clockOffMs) return '';
-  return behindMs > 0
-    ? ', but no proof will come if its node’s clock is as far behind as the times that it writes'
-    : ', but no proof will come unless its node’s clock is as far ahead as the times that it writes';
+  if (Math.abs(behindMs) <= clockOffMs) return 'right';
+  return behindMs > 0 ? 'behind' : 'ahead';
 }
+
+/**
+ * What to append about the holder's clock. A container's termination proves the holder dead only if it lies after the last renewal by both
+ * the holder's clock and the API server's, and the node's clock may agree with either.
+ */
+const clockRemarks = {
+  right: '',
+  behind: ', but no proof will come if its node’s clock is as far behind as the times that it writes',
+  ahead: ', but no proof will come unless its node’s clock is as far ahead as the times that it writes',
+};
 
 function waits(why: string): FailoverForecast {
   return { action: 'Wait', why };

@@ -24,14 +24,14 @@ export interface DeadHolderEvidence {
   readonly fencing: FenceCheckResult | null;
   readonly reads: ReadChain | null;
   /** Whether several fenced locks stopped being renewed together, which suggests an outage, not a dead holder. */
-  readonly isInCrowd: boolean;
+  readonly isOutageSuspected: boolean;
 }
 
 export const noHolderEvidence: DeadHolderEvidence = {
   report: null,
   fencing: null,
   reads: null,
-  isInCrowd: false,
+  isOutageSuspected: false,
 };
 
 interface ReleasePlanInput extends DeadHolderEvidence {
@@ -43,6 +43,7 @@ interface ReleasePlanInput extends DeadHolderEvidence {
   readonly rhythm: RenewalRhythm;
 }
 
+/** The ground for a release: a proof that the holder's process has ended, or `Silent` for a fenced holder that has missed two renewals. */
 export type EarlyReleaseReason = ProcessEndProof | 'Silent';
 /**
  * `pod`: watch the holder's pod. `fence`: look for a fence that would reject its writes. `lock`: read the lock repeatedly, to prove that it
@@ -71,7 +72,7 @@ interface Wait {
  */
 export const outageLocksMin = 3;
 /** LIMIT: clients that lose the API server notice it, and return, within a few seconds of each other. */
-const crowdSlackMs = 5_000;
+const outageSlackMs = 5_000;
 /** LIMIT: how often a release is reconsidered, to notice a changed policy, or a holder's pod that another replica reports. */
 const recheckMs = (leaseMs: number): number => Math.min(Math.max(1_000, leaseMs / 15), 10_000);
 
@@ -83,7 +84,7 @@ export interface StopWindow {
 
 /** Whether one event may have stopped two locks' renewals: neither had been late for long when the other was last renewed. */
 export function stoppedTogether(a: StopWindow, b: StopWindow): boolean {
-  return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + crowdSlackMs;
+  return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + outageSlackMs;
 }
 
 /** The next step for a late holder's lock: release it, wait for evidence or for a time, or give up because the lease has expired. */
@@ -98,10 +99,10 @@ export function planRelease(situation: ReleasePlanInput, now: number): ReleaseSt
   if (pod === null) return wait(soon, [], 'lockwarden has not seen a pod take it');
 
   const deadlines = renewalDeadlinesOf(rhythm, leaseMs);
-  const dead = byProof(situation, deadlines, now);
+  const dead = planByProof(situation, deadlines, now);
   if (dead.kind === 'release') return dead;
   const silent =
-    deadHolder.action === 'ReleaseSilent' ? bySilence(situation, deadlines, endsAt, now) : wait(soon);
+    deadHolder.action === 'ReleaseSilent' ? planBySilence(situation, deadlines, endsAt, now) : wait(soon);
   if (silent.kind === 'release') return silent;
   const why = [...new Set([dead.why, silent.why])].filter((each) => each !== null).join('; ');
   return wait(Math.min(soon, dead.until, silent.until), [...dead.inquiries, ...silent.inquiries], why);
@@ -109,17 +110,17 @@ export function planRelease(situation: ReleasePlanInput, now: number): ReleaseSt
 
 type Verdict = Exclude<ReleaseStep, { kind: 'expired' }>;
 
-export const slowRhythm = 'its recent renewals were too far apart to tell before the lease expires';
-const unknownRhythm = 'it has not renewed often enough to tell when it is late';
+export const slowRhythmMessage = 'its recent renewals were too far apart to tell before the lease expires';
+const unknownRhythmMessage = 'it has not renewed often enough to tell when it is late';
 
-function byProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null, now: number): Verdict {
+function planByProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null, now: number): Verdict {
   const { report, pod, holderTerm, deadHolder } = situation;
   if (report === null || pod === null || !isHolderPod(report, pod, holderTerm))
     return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
   const end = proveProcessEnded(report, {
     ...holderTerm,
     container: deadHolder.container,
-    hasRhythm: deadlines !== null,
+    renewsRegularly: deadlines !== null,
   });
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
   if (isHeldOnPurpose(report, holderTerm))
@@ -130,7 +131,7 @@ function byProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null
     isOnlyPodOf(holderTerm.holder, pod) && proveProcessEnded(report, holderTerm).proof !== null;
   if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
     return { kind: 'release', ground: end.proof };
-  return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythm : null);
+  return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythmMessage : null);
 }
 
 /**
@@ -138,23 +139,23 @@ function byProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null
  * in another namespace or cluster.
  */
 function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
-  const isUnique = isFound !== true || (workloadOf(name)?.kind ?? 'StatefulSet') !== 'StatefulSet';
-  return isUnique && containsPodName(holder, name);
+  const hasRandomName = ![undefined, 'StatefulSet'].includes(workloadOf(name)?.kind);
+  return (isFound !== true || hasRandomName) && containsPodName(holder, name);
 }
 
-function bySilence(
-  { fencing, reads, isInCrowd }: ReleasePlanInput,
+function planBySilence(
+  { fencing, reads, isOutageSuspected }: ReleasePlanInput,
   deadlines: RenewalDeadlines | null,
   endsAt: number,
   now: number,
 ): Verdict {
-  if (deadlines === null) return wait(Infinity, [], unknownRhythm);
+  if (deadlines === null) return wait(Infinity, [], unknownRhythmMessage);
   const { lateAt, silentAt, periodMs } = deadlines;
   if (now < lateAt) return wait(lateAt);
-  if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
+  if (isOutageSuspected) return wait(Infinity, [], 'several locks fell silent together');
   if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
   if (!fencing.rejects) return wait(Infinity, [], fencing.why);
-  if (silentAt >= endsAt) return wait(Infinity, [], slowRhythm);
+  if (silentAt >= endsAt) return wait(Infinity, [], slowRhythmMessage);
   // The reads must prove one whole period without a renewal. To leave a margin, they start two periods before the earliest release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);

@@ -23,7 +23,7 @@ export async function releaseLease(
   await patch(client, lockLocation(lock), leaseReleasePatch(state, atMs), {
     query: { fieldManager: 'lockwarden' },
     // After a 429, the holder's renewals may be throttled too, so the release must be decided anew.
-    isRepeated: false,
+    retriesThrottled: false,
   });
 }
 

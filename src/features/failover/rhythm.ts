@@ -65,12 +65,13 @@ export function nextRhythm(before: RenewalRhythm | null, last: WatchedRenewal): 
  * holder's own renew times are exact, whatever its time zone, but count only if the managedFields timestamps confirm them.
  */
 function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | null {
-  const [stampedMs, writtenMs] = (['stampedAt', 'writtenAt'] as const).map((key) =>
-    first[key] === null || second[key] === null ? null : second[key] - first[key],
-  );
-  if (stampedMs == null || stampedMs < 0) return null;
+  const between = (from: number | null, to: number | null) =>
+    from === null || to === null ? null : to - from;
+  const stampedMs = between(first.stampedAt, second.stampedAt);
+  const writtenMs = between(first.writtenAt, second.writtenAt);
+  if (stampedMs === null || stampedMs < 0) return null;
   const isConfirmed =
-    writtenMs != null && writtenMs >= 0 && Math.abs(writtenMs - stampedMs) <= stampResolutionMs;
+    writtenMs !== null && writtenMs >= 0 && Math.abs(writtenMs - stampedMs) <= stampResolutionMs;
   return isConfirmed ? writtenMs : stampedMs + stampResolutionMs;
 }
 

@@ -8,7 +8,7 @@ import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { create, get } from '../../kube-client/requests.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 
-/** The ConfigMap that stops releases in the whole cluster. Only earlier versions of lockwarden write it. */
+/** The ConfigMap that stops releases in the whole cluster. lockwarden no longer writes it, but a stored one must still hold. */
 const clusterStopName = 'lockwarden-early-release-stopped';
 
 export function releaseStopName(namespace: string): string {

@@ -1,5 +1,6 @@
 /** Finds the API groups of a fence that no cluster has, such as `core`, and so the fences that cover nothing. Pure. */
 import { spellingAdvice, type LintRemark } from '../lint/finding.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import type { FenceEntry, LockFence } from './api.ts';
 import { builtInResources, isFenceable } from './resources.ts';
 
@@ -31,7 +32,7 @@ function adviceFor(group: string): string {
   if (group === 'core' || group === 'v1') return 'the core group is written as `""`';
   return (
     spellingAdvice(group, groupsWithoutDot.slice(1)) ??
-    'give the full name from `kubectl api-resources`, without a version'
+    `give the full name from ${inlineStep`kubectl api-resources`}, without a version`
   );
 }
 

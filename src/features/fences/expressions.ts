@@ -1,6 +1,6 @@
 /**
- * The rule of a fence in CEL: a write is rejected only if the lease has not expired, and another pod of the writer's workload holds the
- * lock.
+ * A fence makes the API server reject the writes of a former leader. This is its rule in CEL: a write is rejected only if the lease has not
+ * expired, and another pod of the writer's workload holds the lock.
  *
  * The admission policy's parameter is the lock, from this API server's cache. INVARIANT: an expression never fails, and a lock counts as
  * free unless its lease is known to be unexpired. A stale cache must not reject a new leader, so the lock's age is measured against the
@@ -11,7 +11,7 @@
  * stamp can be rejected for as long as the cache lags.
  */
 import type { AdmissionPolicy } from '../../kube-client/objects.ts';
-import { all, any, celString, not, celVariablesOf, type Variable } from '../../webhook/registration/cel.ts';
+import { all, any, celString, not, celVariablesOf, type NamedCel } from '../../webhook/registration/cel.ts';
 import {
   newLeaseCel,
   oldLeaseCel,
@@ -84,7 +84,7 @@ export function quotedRenewTime(message: string): string | null {
  * @param expiredRenewal a renew time whose lease is known to have expired. INVARIANT: the fence lets writes pass only while the lock has
  * exactly that renew time, so the next renewal or takeover puts it in force again, whether lockwarden runs or not.
  */
-export function fenceVariables(expiredRenewal?: string): readonly Variable[] {
+export function fenceVariables(expiredRenewal?: string): readonly NamedCel[] {
   return celVariablesOf({
     isTimed: all(paramLeaseCel.hasRenewTime, paramLeaseCel.hasDuration),
     // Each stamp of the old and new object is a lower bound on the time of this write. A deletion adds none.

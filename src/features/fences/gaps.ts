@@ -3,9 +3,10 @@
  * `explain` and `fence prove` all use this file. Pure.
  */
 import { quoteUntrustedText } from '../../core/message.ts';
-import { releaseCommandLine } from '../../core/advice.ts';
+import { releaseStep } from '../../core/step.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import { spellingAdvice } from '../lint/finding.ts';
+import { formatStep, inlineStep } from '../../text/print/advice.ts';
 import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
 import type { FenceLockHolder, FenceLeases } from './lease-facts.ts';
 import { fencesConflict } from './overlaps.ts';
@@ -85,7 +86,9 @@ function holderGaps(fence: StoredFence, holder: FenceLockHolder): readonly Fence
     if (tooLong.length > 0) return tooLong;
     if (new RegExp(holderIdentityPattern(fenceWorkloadOf(fence))).test(identity)) {
       const why = 'it rejects nobody: an earlier lockwarden wrote it, and did not know shortened pod names';
-      return [{ ...gap, why, suggestion: 'print it with `lockwarden fence FILE` and apply it again' }];
+      return [
+        { ...gap, why, suggestion: `print it with ${inlineStep`lockwarden fence FILE`} and apply it again` },
+      ];
     }
     const why = `it rejects nobody: the holder ${quoteUntrustedText(identity)} does not begin with the name of a pod of \`${fenceWorkloadOf(fence)}\``;
     const suggestion =
@@ -138,7 +141,7 @@ function expiryGaps(fence: StoredFence, holder: FenceLockHolder | null): readonl
     return [{ ...gap, why, suggestion: 'the next renewal or takeover puts it in force again' }];
   }
   const why = `lease/${lock} has expired, but the fence still applies when other pods delete, scale, evict or remove a finalizer`;
-  const suggestion = `if no pod takes the lock, free it with \`${releaseCommandLine({ kind: 'Lease', namespace, name: lock })}\``;
+  const suggestion = `if no pod takes the lock, free it with \`${formatStep(releaseStep({ kind: 'Lease', namespace, name: lock }))}\``;
   return [{ ...gap, why, suggestion }];
 }
 
@@ -182,7 +185,7 @@ function resourceGaps(
     const suggestion =
       groupAdvice(name, groups) ??
       spellingAdvice(name, known) ??
-      'give a plural name from `kubectl api-resources`, and its group in `apiGroups`';
+      `give a plural name from ${inlineStep`kubectl api-resources`}, and its group in \`apiGroups\``;
     return { ...gap, path, why: `it has no effect on ${names}, which does not exist`, suggestion };
   });
   return [...missingGroups, ...missingResources];

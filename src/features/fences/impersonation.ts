@@ -40,7 +40,6 @@ export function allowsImpersonation(rule: Rule, scope: 'cluster' | 'namespace'):
   );
 }
 
-/** The user and the groups of a fence's candidates. */
 export function fencedUserOf({ namespace, candidates }: FencedServiceAccount): {
   readonly user: string;
   readonly groups: readonly string[];

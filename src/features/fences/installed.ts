@@ -8,7 +8,7 @@ import { startsWithPodName, podNameLengthMax, podNamePattern } from './pods.ts';
 import type { ServedResources } from './served.ts';
 
 export interface InstalledFence extends LockFence {
-  /** The policy's regular expression for holder identities. Earlier versions wrote a different one for long workload names. */
+  /** The policy's regular expression for holder identities. A fence that a user has printed and kept may have another one. */
   readonly identities: string;
   /** The renew time that the policy treats as expired. While the lock has it, the fence rejects nothing. */
   readonly expiredRenewal: string | undefined;
@@ -53,6 +53,7 @@ export function fenceWouldRejectPod(
   );
 }
 
+/** The inverse of `fenceObjects`: takes the values out of the policy's name and CEL condition. Null if the objects are no fence. */
 function fenceOf(
   policy: AdmissionPolicy,
   bindings: readonly AdmissionPolicyBinding[],
@@ -64,13 +65,8 @@ function fenceOf(
   const [, name] = /^lockwarden-fence-[^.]+\.(.+)$/.exec(policy.metadata?.name ?? '') ?? [];
   const { paramRef, validationActions } = bindings[0]?.spec ?? {};
   const enforcement = enforcementActions.find((each) => validationActions?.includes(each) === true);
-  if (
-    name === undefined ||
-    serviceAccount === undefined ||
-    identities === undefined ||
-    enforcement === undefined
-  )
-    return null;
+  if (name === undefined || enforcement === undefined) return null;
+  if (serviceAccount === undefined || identities === undefined) return null;
   if (namespace === undefined || namespace !== paramRef?.namespace) return null;
   return {
     name,

@@ -97,11 +97,13 @@ export function fenceLockHolderOf(
   );
   // Go by the token of the holder's own write, if the webhook has seen one. Otherwise guess from the pod's volumes, although a program
   // can load other credentials than the mounted ones.
-  const isTokenSeen = author === null ? renewsItself : author !== undefined && author.isFound !== true;
+  let { lacksPodToken } = account;
+  if (author === null && renewsItself) lacksPodToken = true;
+  if (author != null && author.isFound !== true) lacksPodToken = false;
   return {
     identity,
     username: account.username,
-    lacksPodToken: isTokenSeen ? author === null : account.lacksPodToken,
+    lacksPodToken,
     expiredRenewal: hasRunOut ? lockRecordOf(state)?.renewTime?.raw : undefined,
   };
 }

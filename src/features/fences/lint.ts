@@ -1,8 +1,9 @@
 /** Lints the fences in manifest files for mistakes, conflicts with each other, and slowing down the same writes. Pure. */
 import { blankField } from '../lint/fields.ts';
 import { lintInvalidExport } from '../lint/invalid-export.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { checkedFenceKind } from './slips.ts';
-import { manifestsIn, valueAtFieldPath, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
+import { valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
 import type { FieldFault } from '../../text/input/yaml.ts';
 import { duplicateRemark, locateRemarks, type LintFinding, type LintRemark } from '../lint/finding.ts';
 import { jsonValueAt, textAt } from '../../core/locks/json.ts';
@@ -20,40 +21,29 @@ interface FenceLintResult {
   readonly findings: readonly LintFinding[];
 }
 
-/** Counts and lints the fences in these files. It skips files that are not valid YAML. */
-export function lintFences(files: readonly SourceFile[]): FenceLintResult {
-  return lintFenceManifests(manifestsIn(files));
-}
-
-/** Counts and lints the fences among objects that have been read already. */
 export function lintFenceManifests(manifests: readonly Manifest[]): FenceLintResult {
   const read = fencesAmong(manifests);
   const valid = read.flatMap(({ parsed }) => ('fence' in parsed ? [parsed.fence] : []));
   const faults: LintFinding[] = [];
   const conflicts: LintFinding[] = [];
-  const allowances = new Map(valid.map(({ namespace }) => [namespace, new FenceQuota(builtInResources)]));
+  const quotas = new Map(valid.map(({ namespace }) => [namespace, new FenceQuota(builtInResources)]));
   const hostNameFields = hostNameFieldsByWorkload(manifests);
   for (const { manifest, parsed } of read) {
-    if ('faults' in parsed)
-      faults.push(
-        ...locateRemarks(
-          manifest,
-          parsed.faults.map((fault) => faultRemark(fault, manifest)),
-        ),
-      );
-    else {
-      const { fence } = parsed;
-      const overlapping = [...overlapRemarks(fence, valid)];
-      const limit = allowances.get(fence.namespace)?.add(fence) ?? null;
-      // `CostlyFences` and an exceeded quota share cause and remedy, so only one is reported.
-      const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
-      const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
-      faults.push(
-        ...locateRemarks(manifest, [...lintSingleFence(fence), ...hostNameRemarks(fence, hostNameFields)]),
-      );
-      faults.push(...locateRemarks(manifest, lintInvalidExport(manifest.value)));
-      conflicts.push(...locateRemarks(manifest, [...overlapping, ...limits]));
+    if ('faults' in parsed) {
+      const remarks = parsed.faults.map((fault) => faultRemark(fault, manifest));
+      faults.push(...locateRemarks(manifest, remarks));
+      continue;
     }
+    const { fence } = parsed;
+    const ownRemarks = [...lintSingleFence(fence), ...hostNameRemarks(fence, hostNameFields)];
+    faults.push(...locateRemarks(manifest, ownRemarks));
+    faults.push(...locateRemarks(manifest, lintInvalidExport(manifest.value)));
+    const overlapping = [...overlapRemarks(fence, valid)];
+    const limit = quotas.get(fence.namespace)?.add(fence) ?? null;
+    // `CostlyFences` and an exceeded quota share cause and remedy, so only one is reported.
+    const isCostly = overlapping.some(({ rule }) => rule === 'CostlyFences');
+    const limits = limit === null || isCostly ? [] : [limitRemark(fence, limit)];
+    conflicts.push(...locateRemarks(manifest, [...overlapping, ...limits]));
   }
   return { fences: read.length, findings: [...faults, ...lintDuplicateFences(read), ...conflicts] };
 }
@@ -72,10 +62,8 @@ export function lintDuplicateFences(fences: readonly FenceInFile[]): readonly Li
 
 /** Remarks on those gaps of a fence that can be found without a cluster. */
 function* fenceGapRemarks(fence: LockFence): Generator<LintRemark> {
-  for (const { kind, path, why, suggestion } of findFenceGaps(fence, {
-    served: builtInResources,
-    holder: null,
-  }))
+  const gaps = findFenceGaps(fence, { served: builtInResources, holder: null });
+  for (const { kind, path, why, suggestion } of gaps)
     yield { rule: kind === 'UnknownResource' ? kind : 'FenceGap', path, message: why, suggestion };
   for (const [index, { apiGroups = [''], resources }] of fence.writes.entries()) {
     if (apiGroups.every((group) => builtInResources.has(group))) continue;
@@ -84,7 +72,7 @@ function* fenceGapRemarks(fence: LockFence): Generator<LintRemark> {
         rule: 'FenceGap',
         path: ['spec', 'writes', index, 'resources', resources.indexOf(name)],
         message: `\`${name}\` does not look like a plural name, and a fence has no effect on a resource that does not exist`,
-        suggestion: 'compare it with `kubectl api-resources`',
+        suggestion: `compare it with ${inlineStep`kubectl api-resources`}`,
       };
   }
 }

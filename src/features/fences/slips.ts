@@ -1,4 +1,4 @@
-/** Describes a LockFence for the search for unknown and blank fields. */
+/** Gives the schema and the advice with which a LockFence is checked for *slips*: unknown fields, and fields without a value. */
 import { adviceOnField, fillOrDelete } from '../../policy/field-advice.ts';
 import { jsonSchemaOfKind } from '../../policy/json-schema.ts';
 import type { CheckedKind } from '../../policy/slips.ts';

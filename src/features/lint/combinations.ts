@@ -37,14 +37,14 @@ function* lintAgainstOthers(
   const reported = new Set<string>();
   for (const partners of partnersOf(policy, others, ofCluster)) {
     const policies = [...new Set([policy, ...partners, ...ofCluster])];
-    const shared = new Map<string, EffectivePolicy>();
+    const resolved = new Map<string, EffectivePolicy>();
     for (const example of exampleLocksOf([policy, ...partners], context)) {
-      const known = shared.size;
-      const effective = resolveEffectivePolicy({ ...example, policies, ownNamespace, enforcement }, shared);
-      // A lock with the same policies as an earlier one has the same problems.
-      const remarks = (
-        effective === null || shared.size === known ? [] : lintOverrides(policy, effective)
-      ).filter(({ message }) => !reported.has(message));
+      const sizeBefore = resolved.size;
+      const effective = resolveEffectivePolicy({ ...example, policies, ownNamespace, enforcement }, resolved);
+      // The cache does not grow for a lock with the same policies as an earlier one, which has the same problems.
+      const isNew = effective !== null && resolved.size !== sizeBefore;
+      const found = isNew ? lintOverrides(policy, effective) : [];
+      const remarks = found.filter(({ message }) => !reported.has(message));
       for (const { message } of remarks) reported.add(message);
       yield remarks;
       if (reported.size >= lintRemarksMax) return;

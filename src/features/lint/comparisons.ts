@@ -8,10 +8,10 @@ import { subexpressionsOf } from '../../policy/expression.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { spellingAdvice, quotedList, type LintRemark } from './finding.ts';
 
-/** The only transitions that a `holderExpression` checks (docs/semantics.md, P3). */
+/** The only transitions that a `holderExpression` checks (docs/reference/rules.md, P3). */
 const acquisitions: readonly LockWriteKind[] = ['create-held', 'acquire', 'takeover'];
 const endings: readonly LockWriteKind[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
-/** The transitions that `conditions` check. They skip renewals (docs/semantics.md, P4). */
+/** The transitions that `conditions` check. They skip renewals (docs/reference/rules.md, P4). */
 const changes: readonly LockWriteKind[] = ['create-free', ...acquisitions, ...endings];
 
 const enumVariables = new Map<string, readonly string[]>([

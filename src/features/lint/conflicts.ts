@@ -6,19 +6,21 @@ import type { Policy } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { mapsDisagree, policiesMayOverlap, resolveExampleLocks, type LintContext } from './example-locks.ts';
 import { lintFindingAt, lintRemarksMax, type LintFinding } from './finding.ts';
-import type { PolicyFromFile } from './read-policy.ts';
+import { PolicyNeighbours } from './neighbours.ts';
+import type { Manifest } from '../../text/input/manifests.ts';
 
 /** Reports the conflicts among the LockPolicies of one namespace, or among the ClusterLockPolicies. */
 export function* lintConflicts(
   policies: readonly PolicyFromFile[],
   context: LintContext,
 ): Generator<LintFinding> {
-  const entries = policies.map((policy) => ({ policy, values: valuesOf(policy) }));
-  for (const [index, a] of entries.entries()) {
+  const entries = policies.map((policy, index) => ({ ...policy, policy, index, values: valuesOf(policy) }));
+  const neighbours = new PolicyNeighbours(entries);
+  for (const a of entries) {
     const findings: LintFinding[] = [];
-    for (const b of entries.slice(index + 1)) {
+    for (const b of neighbours.of(a)) {
       if (findings.length >= lintRemarksMax) break;
-      if (policiesMayOverlap(a.policy, b.policy) && mapsDisagree(a.values, b.values))
+      if (b.index > a.index && policiesMayOverlap(a, b) && mapsDisagree(a.values, b.values))
         findings.push(...findingsBetween(a.policy, b.policy, context));
     }
     yield* findings;
@@ -64,4 +66,8 @@ function* findingsBetween(
 function pathOf(field: PolicyFieldName, { spec: { rules = [] } }: PolicyFromFile): FieldPath {
   const index = rules.findIndex(({ reason }) => field === `rules[${reason}]`);
   return index < 0 ? ['spec', field] : ['spec', 'rules', index];
+}
+
+export interface PolicyFromFile extends Policy {
+  readonly manifest: Manifest;
 }

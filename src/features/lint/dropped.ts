@@ -27,11 +27,10 @@ export function* lintDroppedValues(
   for (const { field, from, by } of replaced) {
     if (by !== policy) continue;
     // A value that a floor has restored is left to the rule `BelowFloor`.
-    const isKept =
-      by.ref.kind === 'LockPolicy' &&
-      (field === 'exempt' || from.ref.kind !== 'LockPolicy') &&
-      overruled.some((each) => each.field === field);
-    const parts = isKept ? [] : droppedParts(field, from.spec[field], by.spec[field]);
+    const mayBeRestored =
+      by.ref.kind === 'LockPolicy' && (field === 'exempt' || from.ref.kind !== 'LockPolicy');
+    if (mayBeRestored && overruled.some((each) => each.field === field)) continue;
+    const parts = droppedParts(field, from.spec[field], by.spec[field]);
     if (parts.length === 0) continue;
     const more = parts.length > shownMax ? ` and ${parts.length - shownMax} more` : '';
     yield {

@@ -1,6 +1,6 @@
 /**
- * Lints a policy for a `match` or a selector that is written as `{}`. As elsewhere in Kubernetes, that selects everything, but a template
- * over an empty map leaves the same.
+ * Lints a policy for a `match` or a selector that is written as `{}`. As elsewhere in Kubernetes, that selects everything, but it may be an
+ * accident: a template renders an empty map in the same way.
  */
 import type { Policy } from '../../policy/policy.ts';
 import { selectorAsRequirements } from '../../policy/selector.ts';

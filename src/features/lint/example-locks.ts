@@ -18,7 +18,6 @@ import { exampleNameFor, type NameKind } from '../../policy/names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
-  /** The labels of the known namespaces. */
   readonly namespaces: Pick<ReadonlyMap<string, Labels>, 'get'>;
   /** The cluster's default. Files are linted as for a cluster that enforces. */
   readonly enforcement?: Enforcement;
@@ -98,6 +97,10 @@ function exampleNames(kind: NameKind, lists: readonly (readonly string[])[]): Re
   return new Set([...shared, ...longer].flatMap((pattern) => exampleNameFor(pattern, kind) ?? []));
 }
 
+/**
+ * Returns patterns for the names that match both lists. `withOverlaps` returns the given patterns and their intersections. An intersection
+ * is always shared, and a given pattern only if both lists cover it.
+ */
 function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
   // The search drops all overlaps of a pattern in the second list if they exceed its budget. With the shorter list first, each has fewer.
   const lists = a.length <= b.length ? [a, b] : [b, a];

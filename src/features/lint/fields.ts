@@ -3,6 +3,7 @@ import { quoteValue, valueAtFieldPath, type Manifest } from '../../text/input/ma
 import { unknownFields } from '../../text/input/unknown-fields.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import type { JsonSchema } from '../../text/input/json-schema.ts';
+import { policyDurationPattern } from '../../policy/duration.ts';
 import { adviceOnPolicyField, policySchemas, schemaAt } from '../../policy/field-advice.ts';
 import { formatFieldPath, type PolicyValidationError } from '../../policy/policy.ts';
 import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
@@ -32,12 +33,11 @@ export function* lintFields(
 const annotationKey = new RegExp(labelKeyRegex, 'i');
 
 function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintRemark> {
-  for (const [field, content] of Object.entries(valueAtFieldPath(value, ['metadata']) ?? {}) as [
-    string,
-    unknown,
-  ][]) {
+  const entriesAt = (...path: string[]): [string, unknown][] =>
+    Object.entries(valueAtFieldPath(value, path) ?? {});
+  for (const [field, content] of entriesAt('metadata')) {
     const type = schemaAt(policySchemas[kind], ['metadata', field])?.type;
-    if (content === null || type === undefined || type === typeOf(content)) continue;
+    if (content === null || type === undefined || type === jsonSchemaTypeOf(content)) continue;
     yield {
       rule: 'InvalidValue',
       path: ['metadata', field],
@@ -47,8 +47,7 @@ function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintR
   }
   for (const field of ['labels', 'annotations']) {
     const keyForm = field === 'labels' ? labelKeyRegex : annotationKey;
-    const texts = Object.entries(valueAtFieldPath(value, ['metadata', field]) ?? {}) as [string, unknown][];
-    for (const [key, text] of texts) {
+    for (const [key, text] of entriesAt('metadata', field)) {
       const isText = text === null || typeof text === 'string';
       const isValid = isText && (field === 'annotations' || labelValueRegex.test(text ?? ''));
       if (isValid && keyForm.test(key)) continue;
@@ -64,8 +63,7 @@ function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintR
   }
 }
 
-/** The JSON Schema type of a value. */
-function typeOf(value: unknown): string {
+function jsonSchemaTypeOf(value: unknown): string {
   if (Array.isArray(value)) return 'array';
   return Number.isInteger(value) ? 'integer' : typeof value;
 }
@@ -138,11 +136,14 @@ function faultRemark(
   kind: Kind,
 ): LintRemark {
   const found = valueAtFieldPath(value, path);
-  const values = schemaAt(policySchemas[kind], path)?.enum;
+  const { enum: values, pattern } = schemaAt(policySchemas[kind], path) ?? {};
   const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
   if (found === undefined) return { ...remark, message: `\`${field}\` is missing` };
   const message = `\`${field}\` does not take ${quoteValue(found)}`;
   if (values !== undefined) return { ...remark, message, suggestion: oneOf(found, values) };
+  const isNoDuration =
+    pattern === policyDurationPattern && (isMisformed === true || typeof found !== 'string');
+  if (isNoDuration) return { ...remark, message, suggestion: why };
   if (isMisformed) return { ...remark, message };
   return { ...remark, message: `\`${field}\`: ${why.charAt(0).toLowerCase()}${why.slice(1)}` };
 }

@@ -63,7 +63,7 @@ export const lintRules = {
   EmptyMatch: 'warning',
   /** A name pattern such as `orders.*` seems to be meant as a regular expression. */
   RegularExpression: 'warning',
-  /** A selector has a key or value that no label can have, such as `prod-*`. */
+  /** A selector has a key or value that no label can have, such as `prod-*`, or a name that the rest of `match` rules out. */
   ImpossibleLabel: 'warning',
   /** A pattern seems to include locks that only an explicit name can select, such as those in `kube-system`. */
   CoversLess: 'warning',
@@ -93,7 +93,6 @@ export interface LintRemark {
   readonly suggestion: string;
 }
 
-/** A problem at a line and column of a file. */
 export interface LintFinding extends Omit<LintRemark, 'path'>, LineAndColumn {
   readonly file: string;
   readonly severity: Severity;
@@ -124,7 +123,6 @@ export function lintFindingAt(
   return { file, line, column, severity: lintRules[rule], rule, message, suggestion };
 }
 
-/** The remark on an object that has the name of an earlier one. */
 export function duplicateRemark(name: string, earlier: Manifest): LintRemark {
   const path = ['metadata', 'name'];
   return {

@@ -12,9 +12,9 @@ export function* lintBelowFloor(policy: Policy, effective: EffectivePolicy): Gen
   const own = (effective.overruled ?? []).filter((each) => each.policy === policy);
   const values = own.flatMap((each): [FieldPath, string | null][] => {
     const field = fieldNames.find((name) => name === each.field);
-    return field === undefined ? [] : [[[field], aboutValue(field, fieldValuesOf(effective)[field], each)]];
+    return field === undefined ? [] : [[[field], valueMessage(field, fieldValuesOf(effective)[field], each)]];
   });
-  for (const [path, message] of [...aboutRules(policy, own, effective.settings), ...values])
+  for (const [path, message] of [...ruleMessages(policy, own, effective.settings), ...values])
     if (message !== null)
       yield {
         rule: 'BelowFloor',
@@ -24,7 +24,7 @@ export function* lintBelowFloor(policy: Policy, effective: EffectivePolicy): Gen
       };
 }
 
-function* aboutRules(
+function* ruleMessages(
   { spec }: Policy,
   own: readonly OverruledValue[],
   settings: Settings,
@@ -40,6 +40,7 @@ function* aboutRules(
         `\`${enforcement}\` for ${reason} does not hold: the ${floor} makes it \`${settings.enforcement[reason]}\``,
       ];
   }
+  // A rule that `rules` does not list gets its enforcement from `profile` or `enforcement`, so the remark goes to that field.
   const unlisted = allViolationReasons.filter((reason) => !rules.some((rule) => rule.reason === reason));
   const field =
     spec.profile !== undefined && (spec.enforcement ?? 'Deny') === 'Deny' ? 'profile' : 'enforcement';
@@ -52,7 +53,7 @@ function* aboutRules(
   }
 }
 
-function aboutValue<F extends FieldName>(
+function valueMessage<F extends FieldName>(
   field: F,
   actual: FieldValues[F],
   { policy: { spec, layer }, floor, cluster }: OverruledValue,
@@ -63,8 +64,10 @@ function aboutValue<F extends FieldName>(
     return JSON.stringify(actual) === JSON.stringify(wanted)
       ? null
       : `nobody is exempt by it: the ${floor} does not allow exemptions`;
-  if (actual === wanted || isImpossible !== undefined)
-    return `the ${floor} still checks writes against the cluster’s \`${field}\` (${show(cluster[field])})${isImpossible?.(actual) === true ? ', and no candidate can meet both' : ''}`;
+  if (actual === wanted || isImpossible !== undefined) {
+    const clash = isImpossible?.(actual) === true ? ', and no candidate can meet both' : '';
+    return `the ${floor} still checks writes against the cluster’s \`${field}\` (${show(cluster[field])})${clash}`;
+  }
   const written: unknown = spec[field];
   return `\`${typeof written === 'string' ? written : show(wanted)}\` does not hold: the ${floor} makes it \`${show(actual)}\``;
 }

@@ -1,9 +1,12 @@
-/** Lints an export whose status calls it invalid. The field that made it so may be missing, and a restore would put the rest in force. */
-import { isCalledInvalid } from '../../policy/stored-slips.ts';
+/**
+ * Lints a policy or fence that was exported from a cluster, as by `kubectl get -o yaml`, with a status that calls it invalid. The export
+ * may lack the faulty field, so applying it would put the rest in force.
+ */
+import { isMarkedInvalid } from '../../policy/stored-slips.ts';
 import type { LintRemark } from './finding.ts';
 
 export function* lintInvalidExport(object: unknown): Generator<LintRemark> {
-  if (!isCalledInvalid(object)) return;
+  if (!isMarkedInvalid(object)) return;
   yield {
     rule: 'InvalidExport',
     path: ['status'],

@@ -91,7 +91,7 @@ function isWorthSaying({ without }: RequiredSetting, wanted: Enforcement): boole
  * @param others the policies that may supply the setting
  */
 export function* lintRequiredSettings(policy: Policy, others: readonly Policy[]): Generator<LintRemark> {
-  // Without conditions of its own, a policy leaves them to others, because those of all matching policies apply.
+  // An empty list of `conditions` counts as not set, because the conditions of all matching policies apply.
   const givenBy = ({ layer, conditions, scope }: Policy): Given => ({
     layer: conditions.length > 0 ? { ...layer, conditions } : layer,
     kinds: scope.kinds,
@@ -106,7 +106,9 @@ export function* lintRequiredSettings(policy: Policy, others: readonly Policy[])
       if (need === null || need.isMinor || !isWorthSaying(need, enforcement)) continue;
       const supplies = (other: Policy): boolean =>
         need.isMet(givenBy(other), enforcement) === true && policiesMayOverlap(policy, other);
-      if (need.isMet(givenBy(policy), enforcement) ?? need.isMetByDefault ?? others.some(supplies)) continue;
+      // The policy's own value counts. If it has none, the default or another policy may meet the need.
+      const isMetByOwn = need.isMet(givenBy(policy), enforcement);
+      if (isMetByOwn ?? need.isMetByDefault ?? others.some(supplies)) continue;
       const suggestion = 'add that, unless another policy or a flag of the replicas sets it for these locks';
       yield {
         rule: 'NeedsSetting',
@@ -119,7 +121,7 @@ export function* lintRequiredSettings(policy: Policy, others: readonly Policy[])
 
 /** Reports the values that have no effect, whatever other policies set. */
 export function* lintNoEffect({ spec }: Policy): Generator<LintRemark> {
-  const idle = (path: FieldPath, message: string, suggestion: string): LintRemark => ({
+  const noEffect = (path: FieldPath, message: string, suggestion: string): LintRemark => ({
     rule: 'NoEffect',
     path: ['spec', ...path],
     message,
@@ -127,20 +129,20 @@ export function* lintNoEffect({ spec }: Policy): Generator<LintRemark> {
   });
   const { deadHolder, floor, inspectRenewals, match } = spec;
   if (deadHolder?.container !== undefined && (deadHolder.action ?? 'Wait') === 'Wait')
-    yield idle(
+    yield noEffect(
       ['deadHolder', 'container'],
       'with the action `Wait`, no container is looked at',
       'set `deadHolder.action`',
     );
   const system = match?.namespaces?.find(isExcludedNamespace);
   if (inspectRenewals === true && system !== undefined)
-    yield idle(
+    yield noEffect(
       ['inspectRenewals'],
       `renewals in \`${system}\` are never inspected`,
       `leave \`${system}\` to another policy`,
     );
   if ((parseDurationMs(floor?.toleranceMax ?? '') ?? 0) > toleranceMsMax)
-    yield idle(
+    yield noEffect(
       ['floor', 'toleranceMax'],
       `no policy may have a tolerance above ${toleranceMsMax / 1_000}s anyway`,
       'give a shorter one',
@@ -193,6 +195,7 @@ export function actualEnforcementOf(
   const need = needOf(reason);
   if (need === null || !isWorthSaying(need, wanted) || need.isMet({ layer, kinds: [kind] }, wanted) === true)
     return { enforcement: wanted, need: null };
-  const atMost = need === needs.deletion ? 'Audit' : need === needs.takeovers ? takeovers : wanted;
+  if (need === needs.deletion) return { enforcement: milderEnforcement(wanted, 'Audit'), need };
+  const atMost = need === needs.takeovers ? takeovers : wanted;
   return { enforcement: milderEnforcement(wanted, atMost), need };
 }

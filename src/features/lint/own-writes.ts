@@ -8,6 +8,7 @@ import { compileExpression, subexpressionsOf } from '../../policy/expression.ts'
 import type { Policy } from '../../policy/policy.ts';
 import { variableNameOf } from './comparisons.ts';
 import type { LintRemark } from './finding.ts';
+import { soleValueOf } from '../../runtime/lists.ts';
 
 interface OwnWrite {
   readonly transition: 'release' | 'shorten';
@@ -90,12 +91,13 @@ function examplesOf({ transition }: OwnWrite): readonly CelWrite[] {
 
 type Examples = OwnWrite & { readonly examples: readonly CelWrite[] };
 
-/** The value of an expression for a write. Null if it depends on the election. */
+/** Evaluates an expression for the holder's write, in three-valued logic. Null if the result differs from one election to the next. */
 function truthOf(node: ASTNode, write: Examples): boolean | null {
   if (node.op === '&&' || node.op === '||') {
     const [left = null, right = null] = node.args.map((side) => truthOf(side, write));
+    // One true operand decides `||`, and one false operand decides `&&`.
     const dominant = node.op === '||';
-    return left === dominant || right === dominant ? dominant : agreed([left, right]);
+    return left === dominant || right === dominant ? dominant : soleValueOf([left, right]);
   }
   if (node.op === '!_') {
     const truth = truthOf(node.args, write);
@@ -103,17 +105,13 @@ function truthOf(node: ASTNode, write: Examples): boolean | null {
   }
   if (node.op === '?:') {
     const [test = null, ...branches] = node.args.map((part) => truthOf(part, write));
-    return test === null ? agreed(branches) : (branches[test ? 0 : 1] ?? null);
+    return test === null ? soleValueOf(branches) : (branches[test ? 0 : 1] ?? null);
   }
   const read = variablesIn(node);
   const isDecided = write.decisive.some((names) => names.every((name) => read.includes(name)));
   if (!isDecided && read.some((name) => write.unknown.test(name))) return null;
   const compiled = compileExpression(serialize(node));
-  return compiled.ok ? agreed(write.examples.map((each) => compiled.holds(each))) : null;
-}
-
-function agreed([first = null, ...others]: readonly (boolean | null)[]): boolean | null {
-  return others.every((each) => each === first) ? first : null;
+  return compiled.ok ? soleValueOf(write.examples.map((each) => compiled.holds(each))) : null;
 }
 
 function variablesIn(node: ASTNode): readonly string[] {

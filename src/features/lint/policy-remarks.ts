@@ -2,7 +2,7 @@
 import { formatFieldPath, type Policy } from '../../policy/policy.ts';
 import { lintComparisons } from './comparisons.ts';
 import { lintRules, lintRemarksMax, type LintRule, type LintRemark } from './finding.ts';
-import { lintSelectorLabels } from './labels.ts';
+import { lintSelectedNames, lintSelectorLabels } from './labels.ts';
 import { lintIdleExclusion, lintNoEffect } from './needs.ts';
 import { lintOwnWrites } from './own-writes.ts';
 import { lintNamePatterns } from './patterns.ts';
@@ -19,6 +19,7 @@ export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly
   return [
     lintNamePatterns(policy, ownNamespace),
     lintSelectorLabels(policy),
+    lintSelectedNames(policy),
     lintDurations(policy),
     lintFailurePolicy(policy, ownNamespace),
     lintDeadHolderAction(policy),
@@ -35,7 +36,7 @@ export function hasErrorSeverity({ rule }: LintRemark): boolean {
   return lintRules[rule] === 'error';
 }
 
-const surprising: readonly LintRule[] = [
+const misleadingRules: readonly LintRule[] = [
   'ExemptsEverybody',
   'MatchesNobody',
   'RejectsHolder',
@@ -49,7 +50,7 @@ const surprising: readonly LintRule[] = [
 
 /** Whether the remark is about a value that does not do what it seems to, such as an exemption that matches nobody. */
 export function isMisleading({ rule }: LintRemark): boolean {
-  return surprising.includes(rule);
+  return misleadingRules.includes(rule);
 }
 
 /** Formats a remark with its field's path, for output that has no position in a file. */

@@ -1,6 +1,6 @@
 /**
- * Lints a ClusterLockPolicy that sets `Audit` or `Warn` for the LockPolicies that go on rejecting. Such a policy is often written during an
- * incident, by somebody who does not know the team's.
+ * Warns if a ClusterLockPolicy sets `Audit` or `Warn`, but a team's LockPolicy overrides that and goes on rejecting. Such a policy is often
+ * written during an incident, by somebody who does not know the team's.
  *
  * A team may also enforce on purpose where the cluster only records. So a policy for the whole cluster gets no warning, and only one that
  * names the team's namespace keeps the warning in its status.
@@ -22,7 +22,7 @@ export function namedNamespacesOf(policy: Policy): readonly string[] {
   return [...new Set(namespacesOf(policy))].filter((name) => !name.includes('*'));
 }
 
-/** Yields the remarks after each of `teams` that could reject, so that the caller can stop early. */
+/** Finds the LockPolicies among `teams` that still reject. It yields after each one that it checks, so that the caller can stop early. */
 export function* lintStillRejected(
   policy: Policy,
   teams: Iterable<Policy>,
@@ -35,7 +35,8 @@ export function* lintStillRejected(
     if (!mayRaiseRules(team)) continue;
     const rejected = rejectedAmong(relaxed, policy, team, context);
     yield rejected.length === 0 ? [] : [remarkOn(policy, team, rejected)];
-    if (rejected.length > 0 && (found += 1) === teamsMax) return;
+    if (rejected.length > 0) found += 1;
+    if (found === teamsMax) return;
   }
 }
 

@@ -3,6 +3,7 @@ import { quoteUntrustedText } from '../../core/message.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { spellingAdvice, type LintRemark } from './finding.ts';
 import { isValidName } from '../../policy/names.ts';
+import { candidateAccountsOf } from '../../enforcing/reelection.ts';
 
 type Mistake = readonly [why: string, suggestion: string];
 
@@ -51,12 +52,6 @@ export function* lintMisspeltCandidates(
       suggestion,
     };
   }
-}
-
-/** The ServiceAccounts in `candidates`, as `namespace/name`. */
-export function candidateAccountsOf({ ref, spec }: Policy): readonly string[] {
-  const listed = spec.candidates?.serviceAccounts ?? [];
-  return listed.map((each) => (each.includes('/') ? each : `${ref.namespace}/${each}`));
 }
 
 /**

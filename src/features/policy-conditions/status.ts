@@ -1,11 +1,15 @@
-/** Computes the `status` of a policy, without sending requests. */
-import type { deadHolderActions, PolicyStatus } from '../../policy/api.ts';
+/**
+ * Computes the `status` of a policy, without sending requests. The *stand-in* is the admission policy with which the API server itself
+ * rejects early takeovers while lockwarden is down.
+ */
+import type { PolicyStatus } from '../../policy/api.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyFieldConflict } from '../../policy/effective.ts';
 import { needsReload, type StoredPolicy } from '../../policy/group.ts';
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { leasesOnlyReason } from '../../policy/leases-only.ts';
 import { describeFault } from '../../policy/policy.ts';
+import type { FailoverForecast } from '../failover/outlook.ts';
 
 export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;
@@ -14,7 +18,6 @@ export interface PolicyStatusInputs {
   readonly conflicts: readonly PolicyFieldConflict[];
   /** Counts the locks by what protects them while lockwarden is down. */
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
-  /** The number of locks whose releases the stand-in checks. */
   readonly releasesChecked?: number;
   /** The namespace's policies are too long for the stand-in, which therefore leaves it out. */
   readonly isTooLarge: boolean;
@@ -48,9 +51,7 @@ export interface PolicyStatusInputs {
 }
 
 /** How many locks would meet the same action, for the same reason, if their holders died now. */
-export interface DeadHolderCount {
-  readonly action: (typeof deadHolderActions)[number];
-  readonly why: string;
+export interface DeadHolderCount extends FailoverForecast {
   readonly locks: number;
 }
 
@@ -79,13 +80,15 @@ export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, 
     Ready: ready(policy),
     Invalid: invalid(policy),
     Conflicted: conflicted(facts),
-    StandIn: withKinds(withLeftOut(standIn(facts), facts), facts),
+    StandIn: withLeasesOnlyNote(withLeftOutNote(standIn(facts), facts), facts),
     ...(policy.inForce?.layer.deadHolder !== undefined && { EarlyRelease: earlyRelease(facts) }),
-    ...(facts.protection !== undefined && { Enforcing: withKinds(enforcing(facts.protection), facts) }),
+    ...(facts.protection !== undefined && {
+      Enforcing: withLeasesOnlyNote(enforcing(facts.protection), facts),
+    }),
     ...(reelections !== undefined && { LocksOut: locksOut(reelections) }),
-    ...(mistakes.length > 0 && { Mistaken: ['True', 'LintErrors', firstOf(mistakes)] as const }),
+    ...(mistakes.length > 0 && { Mistaken: ['True', 'LintErrors', joinFirst(mistakes)] as const }),
     ...(warnings.length > 0 && {
-      HasWarnings: ['True', 'LintWarnings', firstOf(warnings, warningsMax)] as const,
+      HasWarnings: ['True', 'LintWarnings', joinFirst(warnings, warningsMax)] as const,
     }),
   };
   const conditions = Object.entries(byType).map(([type, [status, reason, message]]) => {
@@ -147,7 +150,7 @@ function enforcing({
   if (doubt != null) return ['Unknown', 'ReplicaFails', `protection is not known: ${doubt}`];
   if (states.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
   const reason = commonReason(states);
-  return [reason === 'Enforcing' ? 'True' : 'False', reason, firstOf([`its locks: ${counts}`, ...gaps])];
+  return [reason === 'Enforcing' ? 'True' : 'False', reason, joinFirst([`its locks: ${counts}`, ...gaps])];
 }
 
 const protectorNames: Readonly<Partial<Record<string, string>>> = {
@@ -176,11 +179,12 @@ function standIn({
       ? `; for ${releasesChecked}, it also rejects a release that is provably a stranger’s`
       : '';
   const message = `while lockwarden is down, its locks are protected by: ${counts.join(', ')}${releases}`;
-  if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', firstOf([message, ...gapsWhileDown])];
-  return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];
+  if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', joinFirst([message, ...gapsWhileDown])];
+  return [hasGap ? 'False' : 'True', commonReason(protections), joinFirst([message, ...gapsWhileDown])];
 }
 
-function withLeftOut(
+/** Adds that the webhook that fails closed skips some of the policy's namespaces, so thefts pass there until the stand-in wakes. */
+function withLeftOutNote(
   [status, reason, message]: Condition,
   { leftOutIn: [first, ...others] = [] }: PolicyStatusInputs,
 ): Condition {
@@ -189,26 +193,19 @@ function withLeftOut(
     others.length === 0
       ? `the namespace ${first} is`
       : `the namespace ${first} and ${others.length} more are`;
-  return [
-    status,
-    reason,
-    `${message}; ${where} left out of the webhook that fails closed, so thefts pass in the first seconds of an outage (docs/outages.md#certain-thefts)`,
-  ];
+  const note = `${where} left out of the webhook that fails closed, so thefts pass in the first seconds of an outage (docs/reference/outages.md#provable-thefts)`;
+  return [status, reason, `${message}; ${note}`];
 }
 
 /** Says that the condition counts only Leases, if the policy may match other locks that nothing protects. */
-function withKinds(
+function withLeasesOnlyNote(
   [status, reason, message]: Condition,
   { policy, isLeasesOnly }: PolicyStatusInputs,
 ): Condition {
   const isPartial = isLeasesOnly === true && policy.inForce?.scope.kinds.some(hasRecordInAnnotation) === true;
-  return [
-    status,
-    reason,
-    isPartial
-      ? `${message}; ConfigMap and Endpoints locks are not counted, because ${leasesOnlyReason}`
-      : message,
-  ];
+  if (!isPartial) return [status, reason, message];
+  const note = `ConfigMap and Endpoints locks are not counted, because ${leasesOnlyReason}`;
+  return [status, reason, `${message}; ${note}`];
 }
 
 function earlyRelease({ ifHoldersDied }: PolicyStatusInputs): Condition {
@@ -226,8 +223,8 @@ function earlyRelease({ ifHoldersDied }: PolicyStatusInputs): Condition {
 
 function locksOut({ refused, unknown, missingAccounts }: ReelectionProblems): Condition {
   if (refused.length > 0)
-    return ['True', 'HolderRefused', firstOf([...refused.toSorted(), ...missingAccounts])];
-  if (missingAccounts.length > 0) return ['True', 'ServiceAccountMissing', firstOf(missingAccounts)];
+    return ['True', 'HolderRefused', joinFirst([...refused.toSorted(), ...missingAccounts])];
+  if (missingAccounts.length > 0) return ['True', 'ServiceAccountMissing', joinFirst(missingAccounts)];
   if (unknown > 0)
     return ['Unknown', 'HolderNotKnown', `lockwarden does not know who holds ${unknown} of its locks`];
   return [
@@ -249,7 +246,7 @@ const warningsMax = 16;
  */
 const clauseMax = 1_024;
 
-function firstOf(clauses: readonly string[], max = shownMax): string {
+function joinFirst(clauses: readonly string[], max = shownMax): string {
   const more = clauses.length > max ? [`and ${clauses.length - max} more`] : [];
   return [...clauses.slice(0, max).map((clause) => clause.slice(0, clauseMax)), ...more].join('; ');
 }

@@ -5,7 +5,7 @@
  */
 import { expiryOf } from '../../core/time/expiry.ts';
 import type { PodRef } from '../../core/facts.ts';
-import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/memory/lock-memory.ts';
+import { emptyLockMemory, memoryOfListed, type LockMemory } from '../../core/memory/lock-memory.ts';
 import {
   emptyLockRecord,
   releasedLeaseDurationMs,
@@ -98,13 +98,12 @@ export function withLastHolder(target: TheftTarget): TheftTarget {
     holder,
     pod: { ...pod, namespace: pod.namespace || target.lock.namespace },
   }));
-  const shown = { kind: 'shown', state, source: 'list', at: monotonicMs(atMs), serverNow: null } as const;
-  const memory = { ...nextLockMemory(emptyLockMemory, shown), known: { holderPodFacts, deleted: null } };
+  const memory = { ...memoryOfListed(state, monotonicMs(atMs)), known: { holderPodFacts, deleted: null } };
   return { ...target, memory, now: { min: atMs, max: atMs }, holderProcess: 'running' };
 }
 
 /** Ignores a lease that expired before the installation, because its holder's pod was never looked up. */
-export function withoutLeftover(target: TheftTarget, installedAtMs = 0): TheftTarget {
+export function withoutPreInstallLease(target: TheftTarget, installedAtMs = 0): TheftTarget {
   const { stored, known } = target.memory;
   if (known.holderPodFacts.length > 0) return target;
   const { verdict } = expiryOf(stored?.state ?? null, null, { min: installedAtMs, max: installedAtMs }, 0);

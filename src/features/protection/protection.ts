@@ -19,7 +19,7 @@ import {
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { holderCharactersMax } from '../stand-in/certain-thefts.ts';
+import { holderCharactersMax } from '../stand-in/provable-thefts.ts';
 import type { TheftSettings } from '../stand-in/theft-table.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
 import {
@@ -28,7 +28,7 @@ import {
   lastHolderOf,
   victimRecordOf,
   withLastHolder,
-  withoutLeftover,
+  withoutPreInstallLease,
 } from './last-holder.ts';
 import { likenessOf } from './likeness.ts';
 import {
@@ -37,7 +37,7 @@ import {
   holderClockLagMs,
   isTheftTargetHeld,
   lacksManagedFields,
-  stampTheft,
+  stampRemovalTheft,
   mayTakeExpired,
   personWithKubectl,
   simulatedPodRequester,
@@ -53,7 +53,7 @@ import {
  * conditions.
  */
 export const protectionStates = {
-  Enforcing: ['protected', 'every theft is rejected'],
+  Enforcing: ['protected', 'a theft is rejected until the lease is about to expire'],
   Partial: ['partly protected', 'an early takeover is rejected, but a theft in two steps passes'],
   WarningOnly: ['warning only', 'a theft passes with a warning'],
   AuditOnly: ['audit only', 'a theft passes, and is recorded'],
@@ -121,34 +121,40 @@ export function protectionOf(
   target: TheftTarget,
   settings: Settings | null,
 ): Protection {
-  const open = (state: ProtectionState, cause: ProtectionGapCause): Protection => ({
+  const openToAll = (state: ProtectionState, cause: ProtectionGapCause): Protection => ({
     state,
     gaps: [{ cause, ways: theftMethodsFor(target.lock), subjects: [] }],
   });
   if (installation.isSuspended)
-    return settings ? open('Suspended', 'Suspended') : open('Nothing', 'NotGuarded');
+    return settings ? openToAll('Suspended', 'Suspended') : openToAll('Nothing', 'NotGuarded');
   if (installation.webhook === 'called') {
-    if (settings === null) return open('Nothing', 'NotGuarded');
-    if (installation.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
+    if (settings === null) return openToAll('Nothing', 'NotGuarded');
+    if (installation.failurePolicyFor(target.lock) === null) return openToAll('Nothing', 'NotSent');
     if ((target.memory.stored?.state.reading.kind ?? 'record') !== 'record')
-      return open('Nothing', 'NoRecord');
-    if (isBlankLock(target)) return open('Nothing', 'Untimed');
+      return openToAll('Nothing', 'NoRecord');
+    if (isBlankLock(target)) return openToAll('Nothing', 'Untimed');
     const isInDoubt = (installation.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
-      return open('WarningOnly', 'ClocksDiffer');
-    const protection = protectionWhileCalled(withoutLeftover(target, installation.installedAtMs), settings);
+      return openToAll('WarningOnly', 'ClocksDiffer');
+    const protection = protectionWhileCalled(
+      withoutPreInstallLease(target, installation.installedAtMs),
+      settings,
+    );
     return withFailures(protection, target.lock, installation);
   }
   const { by } = protectionWhileDown(installation, target, settings);
   if (by === 'Closed') {
     // `Fail` rejects only the calls that fail. If some get through, a thief can retry until a replica checks its write, so the lock is no
     // better protected than with a working webhook.
-    const judged =
-      installation.isPartlyCalled && protectionOf({ ...installation, webhook: 'called' }, target, settings);
-    return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
+    if (installation.isPartlyCalled) {
+      const ifCalled = protectionOf({ ...installation, webhook: 'called' }, target, settings);
+      if (ifCalled.gaps.length > 0) return ifCalled;
+    }
+    return { state: 'FailingClosed', gaps: [] };
   }
-  if ((by === 'Nothing' || !installation.isStandInAwake) && !rejectsAtOnce(installation, target, settings))
-    return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
+  const standInRejects = by === 'Switch' && installation.isStandInAwake;
+  if (!standInRejects && !rejectsAtOnce(installation, target, settings))
+    return openToAll('Nothing', settings ? 'NotCalled' : 'NotGuarded');
   const ways = theftMethodsFor(target.lock).filter((way) => way !== 'Take');
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
 }
@@ -207,30 +213,30 @@ const enforcing: Protection = { state: 'Enforcing', gaps: [] };
  * LIMIT: a cluster has a handful of lease durations, but a tenant can write any number.
  */
 const likenessesMax = 256;
-const triedAlike = new WeakMap<Settings, Map<string, Protection>>();
+const resultsByLikeness = new WeakMap<Settings, Map<string, Protection>>();
 
 /** How well the rules protect a lock while the API server calls the webhook. Locks that are alike share one trial of the thefts. */
 export function protectionWhileCalled(target: TheftTarget, settings: Settings): Protection {
   const held = withLastHolder(target);
   const thief = likeliestThiefOf(held, settings, isTheftTargetHeld(target));
   const likeness = likenessOf(held, settings, thief);
-  if (likeness === null) return tryAll(held, settings, thief);
-  const results = triedAlike.get(settings) ?? new Map<string, Protection>();
+  if (likeness === null) return simulateAllThefts(held, settings, thief);
+  const results = resultsByLikeness.get(settings) ?? new Map<string, Protection>();
   const known = results.get(likeness);
   if (known !== undefined) return known;
-  const result = tryAll(held, settings, thief);
+  const result = simulateAllThefts(held, settings, thief);
   setInLruMap(results, likeness, result, likenessesMax);
-  triedAlike.set(settings, results);
+  resultsByLikeness.set(settings, results);
   return result;
 }
 
-function tryAll(target: TheftTarget, settings: Settings, thief: Requester): Protection {
+function simulateAllThefts(target: TheftTarget, settings: Settings, thief: Requester): Protection {
   const passing = (ways: readonly TheftMethod[]) =>
     ways
       .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
       .filter(({ isRejected }) => !isRejected);
   const usual = passing(theftMethodsFor(target.lock));
-  const passed = (usual.length > 0 ? usual : passing([stampTheft])).map((each) => ({
+  const passed = (usual.length > 0 ? usual : passing([stampRemovalTheft])).map((each) => ({
     ...each,
     ...whyTheftPassed(each, target, settings, thief),
   }));
@@ -243,10 +249,8 @@ function tryAll(target: TheftTarget, settings: Settings, thief: Requester): Prot
   }));
   if (first.way !== 'Take') return { state: 'Partial', gaps };
   const strictest = first.decisions[0]?.violations[0]?.enforcement;
-  return {
-    state: strictest === undefined ? 'Nothing' : strictest === 'Warn' ? 'WarningOnly' : 'AuditOnly',
-    gaps,
-  };
+  if (strictest === undefined) return { state: 'Nothing', gaps };
+  return { state: strictest === 'Warn' ? 'WarningOnly' : 'AuditOnly', gaps };
 }
 
 /**
@@ -352,16 +356,14 @@ export function protectionWhileDown(
   if (failsClosed)
     return lacksManagedFields(target) ? { by: 'Nothing', gap: gap('NoStamps') } : { by: 'Closed', gap: null };
   const installed = installation.standInFor(target.lock);
-  if (installation.isUnbound?.(target.lock) && installed === null)
-    return { by: 'Nothing', gap: gap('NotBound') };
-  const { namespace } = target.lock;
-  if (installed === null)
-    return {
-      by: 'Nothing',
-      gap: gap('NoStandIn', isExcludedNamespace(namespace) ? [`in ${namespace}`] : []),
-    };
+  if (installed === null) {
+    if (installation.isUnbound?.(target.lock)) return { by: 'Nothing', gap: gap('NotBound') };
+    const { namespace } = target.lock;
+    const subjects = isExcludedNamespace(namespace) ? [`in ${namespace}`] : [];
+    return { by: 'Nothing', gap: gap('NoStandIn', subjects) };
+  }
   const asInstalled = { ...builtInDefaults, ...installed };
-  const known = withoutLeftover(target, installation.installedAtMs);
+  const known = withoutPreInstallLease(target, installation.installedAtMs);
   const held = withLastHolder(known);
   const lagMs = holderClockLagMs(lastHeldOf(known.memory)?.state ?? null);
   const { candidates } = settings ?? builtInDefaults;
@@ -388,15 +390,15 @@ export function rejectsAtOnce(
   target: TheftTarget,
   settings: Settings | null,
 ): boolean | null {
-  const { theftWebhookFor: standInFor } = installation;
-  if (standInFor === undefined) return null;
-  const { by, gap } = protectionWhileDown({ ...installation, standInFor }, target, settings);
+  const { theftWebhookFor } = installation;
+  if (theftWebhookFor === undefined) return null;
+  // The webhook that fails closed has the stand-in's rule for takeovers, so it is simulated as a stand-in with the webhook's settings.
+  const { by, gap } = protectionWhileDown({ ...installation, standInFor: theftWebhookFor }, target, settings);
   if (by !== 'Switch') return by === 'Closed';
   if ((target.memory.stored?.holder?.length ?? 0) > holderCharactersMax) return false;
-  // Reports name what the stand-in lets pass, so the webhook may be as mild as that.
-  return installation.standInFor(target.lock) === null
-    ? gap === null
-    : !waitsForStandIn(installation, target.lock);
+  if (installation.standInFor(target.lock) === null) return gap === null;
+  // Reports already name what the stand-in lets pass, so the webhook only has to be as strict as the stand-in.
+  return !waitsForStandIn(installation, target.lock);
 }
 
 /** Whether the stand-in rejects a theft of the lock that no webhook fails closed for. */

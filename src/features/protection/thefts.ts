@@ -10,7 +10,12 @@ import { expiryOf } from '../../core/time/expiry.ts';
 import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
 import { identityLengthMax } from '../../core/holder/holder-pod.ts';
 import { garbageCollectorUser, serviceAccountGroups } from '../../core/holder/identity.ts';
-import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/memory/lock-memory.ts';
+import {
+  emptyLockMemory,
+  nextLockMemory,
+  memoryOfListed,
+  type LockMemory,
+} from '../../core/memory/lock-memory.ts';
 import {
   emptyLockRecord,
   protectedLeaseMaxMs,
@@ -67,11 +72,11 @@ const steps = {
 export type TheftMethod = keyof typeof steps;
 
 /** The theft that removes managedFields. It needs several replicas and some luck, so it is reported only if no other theft passes. */
-export const stampTheft: TheftMethod = 'StripStampsAndTake';
+export const stampRemovalTheft: TheftMethod = 'StripStampsAndTake';
 
 /** The thefts that apply to this kind of lock, without the one that removes managedFields. */
 export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
-  const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== stampTheft);
+  const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== stampRemovalTheft);
   return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
 }
 
@@ -133,14 +138,14 @@ function recordOf({ memory }: Pick<TheftTarget, 'memory'>): LockRecord {
 /**
  * Runs the writes of one theft through the rules, until one is rejected. The thief writes right after a renewal, but in the next second.
  * That is the worst case: stamps have whole seconds, so the lease looks a second older than it is.
- * @param opener makes the first of two writes, after which the thief takes the lock
+ * @param firstWriter makes the first of two writes, after which the thief takes the lock
  */
 export function simulateTheft(
   way: TheftMethod,
   target: TheftTarget,
   settings: Settings,
   thief: Requester,
-  opener = thief,
+  firstWriter = thief,
 ): TheftAttempt {
   const { holderProcess = 'running' } = target;
   const renewed = afterRenewal(target);
@@ -149,10 +154,10 @@ export function simulateTheft(
   const decisions: Decision[] = [];
   let holderPods: KnownHolderPods | undefined;
   for (const step of steps[way]) {
-    let write = writeOf(target, moment, step, claimed, step === take ? thief : opener);
+    let write = writeOf(target, moment, step, claimed, step === take ? thief : firstWriter);
     const now = { min: moment.atMs, max: moment.atMs + stampResolutionMs - 1 };
     const known = recallFacts(moment.memory, write, monotonicMs(moment.atMs), now, null);
-    // A thief can first renew with a new acquire time, so the rules that this turns off are no protection.
+    // A thief can make the holder's pod look outdated, by first renewing with a new acquire time. So the simulation assumes that it has.
     const facts = {
       ...known,
       holderPods: { ...known.holderPods, holderProcess, isHolderPodOutdated: true },
@@ -180,13 +185,8 @@ export function simulateTheft(
 /** Whether the thief could take the lock honestly, long after its lease has expired. */
 export function mayTakeExpired(target: TheftTarget, settings: Settings, thief: Requester): boolean {
   const { memory, atMs } = afterRenewal(target);
-  const write = writeOf(
-    target,
-    { memory, atMs: atMs + 2 * protectedLeaseMaxMs },
-    take,
-    recordOf(target),
-    thief,
-  );
+  const longAfter = { memory, atMs: atMs + 2 * protectedLeaseMaxMs };
+  const write = writeOf(target, longAfter, take, recordOf(target), thief);
   return decide(write, emptyDecisionFacts, settings).outcome === 'Allow';
 }
 
@@ -212,16 +212,7 @@ export function standInDecisionOf(
   const first = { memory: target.memory, atMs: stampedAtMs };
   const { after } = writeOf(target, first, renew, victim, thief);
   const state = after && { ...after, createdAt: null };
-  const memory =
-    state === null
-      ? emptyLockMemory
-      : nextLockMemory(emptyLockMemory, {
-          kind: 'shown',
-          state,
-          source: 'list',
-          at: monotonicMs(0),
-          serverNow: null,
-        });
+  const memory = state === null ? emptyLockMemory : memoryOfListed(state);
   const write = writeOf(target, { memory, atMs: renewedAtMs + stampResolutionMs }, take, victim, thief);
   return decide(write, emptyDecisionFacts, settings);
 }
@@ -259,7 +250,8 @@ function afterRenewal(target: TheftTarget): LockMoment {
   const renewTime = victim.renewTime && timeAt(atMs);
   // A lease without a renew time may count from its acquire time, so the simulated renewal moves that instead.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
-  const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
+  const movedAcquireTime = isLive ? timeAt(atMs) : null;
+  const acquireTime = renewTime === null ? movedAcquireTime : victim.acquireTime;
   const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, anybody);
   const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
   return { memory: afterWrite(storedAt, write, null), atMs };
@@ -303,16 +295,13 @@ function writeOf(
   const write = { lock: target.lock, before, requester, dryRun: false };
   if (changed === 'gone') return { ...write, operation: 'DELETE', after: null };
   const latest = [memory.stored?.version ?? 0, memory.heldAt, memory.known.deleted?.version ?? 0];
+  const written = changed === 'unstamped' ? record : changed;
+  const isStamped = changed !== 'unstamped' && !lacksManagedFields({ memory });
   const after: LockState = {
     uid: before?.uid ?? `created at ${atMs}`,
     version: versionPlus(latest.reduce(laterVersion), 2),
-    reading:
-      changed === 'stripped'
-        ? { kind: 'none' }
-        : { kind: 'record', record: changed === 'unstamped' ? record : changed },
-    stamps: renewalStampsAt(
-      changed === 'unstamped' || lacksManagedFields({ memory }) ? null : serverMs(atMs),
-    ),
+    reading: written === 'stripped' ? { kind: 'none' } : { kind: 'record', record: written },
+    stamps: renewalStampsAt(isStamped ? serverMs(atMs) : null),
     // Without this time, a simulated renewal cannot make a running election of a mutex or of a script's lock.
     createdAt: before !== null && isRunningElection(before) ? before.createdAt : null,
     terminating: before?.terminating ?? false,

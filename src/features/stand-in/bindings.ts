@@ -1,9 +1,10 @@
 /**
- * The stand-in's bindings in the manifests, which confine it to Leases whatever lockwarden writes into its policies. They replace the
- * bindings that are named after those policies, and that lockwarden writes itself (docs/development/decisions/0019-confinement.md). Pure.
+ * Builds and checks the bindings of the stand-in, the admission policies that reject early takeovers while lockwarden is down. The bindings
+ * confine it to Leases, whatever lockwarden writes into those policies (docs/development/decisions/0019-confinement.md). Pure.
  */
 import type {
   AdmissionBindingSpec,
+  AdmissionPolicy,
   AdmissionPolicyBinding,
   LabelSelector,
   ResourceRule,
@@ -12,33 +13,42 @@ import { addOnNamespace } from '../../policy/add-ons.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { namespaceNameLabel, selectorMatches } from '../../policy/selector.ts';
 import {
-  isBinding,
-  metadataNameOf,
-  type AdmissionObject,
-} from '../../webhook/registration/admission-paths.ts';
+  admissionBinding,
+  descriptionKey,
+  leaseParamRef,
+  selectNamespaces,
+} from '../../webhook/registration/admission-objects.ts';
+import { metadataNameOf } from '../../webhook/registration/admission-paths.ts';
 import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
-import { standInPolicyNames } from '../../webhook/replica/names.ts';
+import { confiningBindingNames, standInPolicyNames } from '../../webhook/replica/names.ts';
 
-/** The names of the confining bindings, by the name of the policy that each binds. */
-export const confiningBindingNames: Readonly<Record<string, string>> = {
-  [standInPolicyNames.locks]: 'lockwarden-stand-in',
-  [standInPolicyNames.heartbeat]: 'lockwarden-heartbeat',
-};
+/** The namespaces that the bindings of the manifests leave out. */
+export const sparedNamespaces = [nodeLeaseNamespace, addOnNamespace];
 
-/** The `policyName` that turns a replaced binding off. No policy has this name, so API servers ignore a binding of it. */
-export const retiredPolicyName = 'lockwarden-retired';
-
-/** Whether the object is a binding that the manifests have turned off, because a confining binding replaces it. */
-export function isRetired(object: AdmissionObject): boolean {
-  return isBinding(object) && object.spec?.policyName === retiredPolicyName;
-}
-
-/** A reference to the confining binding that replaces this one. It has only the kind and the name. */
-export function replacementOf(binding: AdmissionObject): AdmissionObject {
-  return {
-    kind: binding.kind ?? '',
-    metadata: { name: confiningBindingNames[metadataNameOf(binding)] ?? '' },
-  };
+/** Builds the binding of one of the stand-in's policies. It selects what the policy matches, outside the namespaces `spared`. */
+export function confiningBindingOf(
+  policy: AdmissionPolicy,
+  ownNamespace: string,
+  spared: readonly string[],
+): AdmissionPolicyBinding {
+  const policyName = metadataNameOf(policy);
+  const description = `Confines the admission policy ${policyName} to Leases in the selected namespaces. lockwarden writes that policy, but may not change this binding.`;
+  const name = confiningBindingNames[policyName] ?? '';
+  return admissionBinding(
+    { ...policy.metadata, name, annotations: { [descriptionKey]: description } },
+    {
+      policyName,
+      validationActions: ['Deny'],
+      ...(policy.spec?.paramKind && { paramRef: leaseParamRef(ownNamespace, heartbeatLeaseName) }),
+      // The defaults are written out, so that GitOps tools see no difference.
+      matchResources: {
+        matchPolicy: 'Equivalent',
+        objectSelector: {},
+        namespaceSelector: selectNamespaces('NotIn', spared),
+        resourceRules: policy.spec?.matchConstraints?.resourceRules ?? [],
+      },
+    },
+  );
 }
 
 /** Whether the binding selects a namespace, judged by the namespace's name alone. */
@@ -70,7 +80,7 @@ export function weakenedFieldOf(
   return Object.entries(isIntact).find(([, is]) => !is)?.[0] ?? null;
 }
 
-/** The field in which a confining binding is weaker than in the manifests; null if there is none, or for any other binding. */
+/** The field in which a binding of the stand-in is weaker than in the manifests; null if there is none, or for any other binding. */
 export function editedFieldOf(binding: AdmissionPolicyBinding, ownNamespace: string): string | null {
   const [policy] =
     Object.entries(confiningBindingNames).find(([, name]) => name === metadataNameOf(binding)) ?? [];
@@ -80,7 +90,7 @@ export function editedFieldOf(binding: AdmissionPolicyBinding, ownNamespace: str
     ({ key, operator, values = [] }) =>
       key === namespaceNameLabel &&
       operator === 'NotIn' &&
-      values.every((name) => name === addOnNamespace || name === nodeLeaseNamespace),
+      values.every((name) => sparedNamespaces.includes(name)),
   );
   if (!isShipped || hasLabels(selector)) return 'namespaceSelector';
   return weakenedFieldOf(binding.spec ?? {}, policy, ownNamespace);

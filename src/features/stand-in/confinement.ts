@@ -1,18 +1,22 @@
-/** Tests whether lockwarden's account is confined to locks (SECURITY.md#the-confinement). It sends only reads, reviews and a dry run. */
+/**
+ * Tests whether lockwarden's ServiceAccount is confined: whether a stolen token could reject only writes of locks
+ * (docs/reference/security.md#the-confinement). It sends only reads, reviews and a dry run.
+ */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { KubeError } from '../../kube-client/errors.ts';
 import type { AdmissionPolicyBinding } from '../../kube-client/objects.ts';
 import { create, get, type RequestOptions } from '../../kube-client/requests.ts';
 import {
   admissionPolicies,
   admissionPolicyBindings,
   configMaps,
-  selfSubjectAccessReviews,
   selfSubjectRulesReviews,
 } from '../../kube-client/resources.ts';
 import { addOnNamespace } from '../../policy/add-ons.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
-import { confiningBindingNames, isRetired, selectsNamespace } from './bindings.ts';
+import { confiningBindingNames } from '../../webhook/replica/names.ts';
+import { selectsNamespace } from './bindings.ts';
+import { isAllowedByRbac } from '../../kube-client/login/identity.ts';
 
 /** The admission policy that limits what lockwarden's account may write. */
 export const limitsName = 'lockwarden-limits';
@@ -49,7 +53,7 @@ export async function checkConfinement(
   options: RequestOptions = {},
 ): Promise<Confinement> {
   const may = (verb: string, resource: string, name = ''): Promise<boolean> =>
-    isAllowed(account, { verb, group: admissionGroup, resource, name }, options);
+    isAllowedByRbac(account, { verb, group: admissionGroup, resource, name }, options);
   const widened = (why: string): Confinement => ({ state: 'Widened', why });
   if (await may('*', '*')) return widened('it has the permissions of an administrator');
   if (!(await isLimited(account, namespace, options))) return withoutLimits;
@@ -59,16 +63,18 @@ export async function checkConfinement(
   let result: Confinement = { state: 'Confined', why: 'it can reject only writes of locks' };
   for (const [policy, confining] of Object.entries(confiningBindingNames)) {
     if (!(await may('update', admissionPolicies.plural, policy))) continue;
+    // `kubectl apply` deletes nothing, so a cluster may still store a binding with the policy's own name (CHANGELOG.md has the step).
     for (const name of [policy, confining]) {
-      const place = { ...admissionPolicyBindings, name };
-      const binding = await get(account, place, options).catch(nullOnErrorKind('forbidden'));
+      const binding = await get(account, { ...admissionPolicyBindings, name }, options);
       if (binding === null) continue;
-      if (!isConfining(binding) || (await may('update', place.plural, name)))
+      const bindsStandIn = Object.hasOwn(confiningBindingNames, binding.spec?.policyName ?? '');
+      const isTooWide = bindsStandIn && !isConfining(binding);
+      if (isTooWide || (await may('update', admissionPolicyBindings.plural, name)))
         return {
           state: 'Unconfined',
           why: `the binding ${name} does not confine the stand-in, so its token could block the cluster`,
         };
-      if (!isRetired(binding) && selectsNamespace(binding, addOnNamespace))
+      if (bindsStandIn && selectsNamespace(binding, addOnNamespace))
         result = widened(`the stand-in also covers the Leases of ${addOnNamespace}`);
     }
   }
@@ -83,13 +89,18 @@ export async function checkConfinement(
  */
 export async function checkParamKinds(account: KubeClient, namespace: string): Promise<Confinement | null> {
   const mayUpdate = (name: string) =>
-    isAllowed(account, { verb: 'update', group: admissionGroup, resource: admissionPolicies.plural, name });
+    isAllowedByRbac(account, {
+      verb: 'update',
+      group: admissionGroup,
+      resource: admissionPolicies.plural,
+      name,
+    });
   if (!(await Promise.all(Object.keys(confiningBindingNames).map(mayUpdate))).includes(true)) return null;
   const { status } = await create(account, selfSubjectRulesReviews, { spec: { namespace } });
   const wildcards = (status?.resourceRules ?? []).filter(({ resources }) => resources?.includes('*'));
   // The rules include those that hold only in this namespace, so each group is checked for the whole cluster.
   for (const group of new Set(wildcards.flatMap(({ apiGroups = [] }) => apiGroups)))
-    if (await isAllowed(account, { verb: 'get', group, resource: '*', name: '*' }))
+    if (await isAllowedByRbac(account, { verb: 'get', group, resource: '*', name: '*' }))
       return {
         state: 'Widened',
         why: `a role lets it get * in the API group ${JSON.stringify(group)}, so its token could make the stand-in reject writes of any kind`,
@@ -97,19 +108,10 @@ export async function checkParamKinds(account: KubeClient, namespace: string): P
   return null;
 }
 
-async function isAllowed(
-  account: KubeClient,
-  resourceAttributes: Readonly<Record<'verb' | 'group' | 'resource' | 'name', string>>,
-  options: RequestOptions = {},
-): Promise<boolean> {
-  const review = await create(account, selfSubjectAccessReviews, { spec: { resourceAttributes } }, options);
-  return review.status?.allowed === true;
-}
-
 function isConfining(binding: AdmissionPolicyBinding): boolean {
   const resources = binding.spec?.matchResources?.resourceRules?.flatMap((rule) => rule.resources);
   const isForLeases = resources?.every((each) => each === 'leases') === true;
-  return isRetired(binding) || (isForLeases && !selectsNamespace(binding, nodeLeaseNamespace));
+  return isForLeases && !selectsNamespace(binding, nodeLeaseNamespace);
 }
 
 /** Whether the limits apply to the account. It tries a dry run of a ConfigMap that RBAC allows, and whose name the limits forbid. */

@@ -1,4 +1,4 @@
-/** Works out which Leases of one namespace the stand-in covers, and with which settings. Pure. */
+/** Works out, by name patterns, which Leases of one namespace the stand-in covers while lockwarden is down, with which settings. Pure. */
 import type { Settings } from '../../core/settings.ts';
 import { withOverlaps } from '../../policy/overlaps.ts';
 import { matchesEveryName } from '../../policy/pattern.ts';
@@ -21,7 +21,7 @@ interface PatternGroups {
   readonly unresolved: readonly string[];
 }
 
-/** LIMIT: the most intersections for a namespace. One costs as much as one of a namespace's 512 patterns. */
+/** LIMIT: the most intersections for a namespace. Each costs as much as a pattern, of which a namespace may have 512. */
 const overlapsMax = 512;
 /** LIMIT: the most intersections times policies. An intersection costs more for each policy that may cover it. */
 const mergesMax = 8_192;
@@ -59,10 +59,10 @@ export function groupPatterns(policies: readonly Policy[], settingsFor: Settings
  * Such patterns get the mildest values of both, or are excluded if either lets early takeovers pass
  */
 export function standInCoverageOf(
-  regions: PatternGroups,
+  groups: PatternGroups,
   extremes: readonly SettingsForPattern[] = [],
 ): StandInCoverage | null {
-  const { guarded, rejecting, excluded, unresolved } = regions;
+  const { guarded, rejecting, excluded, unresolved } = groups;
   if (guarded.length === 0) return null;
   const names = guarded.includes('*') ? null : guarded;
   const settings = settingsWithOverrides(guarded, rejecting);

@@ -1,5 +1,5 @@
 /**
- * Keeps a team's LockPolicies from weakening the stand-in below a floor. Pure.
+ * Keeps a team's LockPolicies from weakening the stand-in below a floor, the minimum that a ClusterLockPolicy sets for them. Pure.
  *
  * Lock name patterns that overlap can get milder settings than their policies ask for, and patterns too long for the stand-in's admission
  * policy get their namespace excluded. In both cases the team's patterns are ignored, and each of its policies is applied to all of its
@@ -24,7 +24,8 @@ function hasRejectingFloor(policy: Policy): boolean {
 
 /**
  * The coverage if the name patterns of the namespace's LockPolicies are ignored. Null if it has no LockPolicy, or no lock that a floor
- * keeps protected.
+ * keeps protected. For example, if a team raises the tolerance of `orders-a*`, all locks under the floor get that tolerance, as far as the
+ * floor allows it. If a pattern is listed both as inherited and as relaxed, the milder settings apply.
  */
 export function coverageAtFloor(
   policies: readonly Policy[],
@@ -36,29 +37,34 @@ export function coverageAtFloor(
   if (team.length === 0 || floors.length === 0) return null;
   const inherited = groupPatterns(cluster, settingsAmong(cluster));
   const relaxedFor = settingsAmong([...cluster, ...mildestPolicyOf(team)]);
-  const { held = [], outside = [] } = Object.groupBy(inherited.rejecting, ({ pattern }) =>
-    isUnder(floors, pattern) ? 'held' : 'outside',
+  const { underFloor = [], outside = [] } = Object.groupBy(inherited.rejecting, ({ pattern }) =>
+    isUnder(floors, pattern) ? 'underFloor' : 'outside',
   );
-  const relaxed = held.map(({ pattern, settings }) => ({
+  const relaxed = underFloor.map(({ pattern, settings }) => ({
     pattern,
     settings: relaxedFor(pattern) ?? settings,
   }));
-  const isIntact = outside.every(({ pattern, settings }) => {
-    const least = relaxedFor(pattern);
-    return least !== undefined && !isMilder(toStandInSettings(least), toStandInSettings(settings));
+  const teamWeakensNoOther = outside.every(({ pattern, settings }) => {
+    const ofTeam = relaxedFor(pattern);
+    return ofTeam !== undefined && !isMilder(toStandInSettings(ofTeam), toStandInSettings(settings));
   });
-  if (isIntact) return standInCoverageOf({ ...inherited, rejecting: [...inherited.rejecting, ...relaxed] });
+  if (teamWeakensNoOther)
+    return standInCoverageOf({ ...inherited, rejecting: [...inherited.rejecting, ...relaxed] });
   // The team weakens some locks that no floor covers. Without its patterns it is unknown which, so all locks that no floor covers are
   // excluded.
-  const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
-  const lost = outside
+  const floorNames = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
+  const excludedByFloors = outside
     .map(({ pattern }) => pattern)
-    .filter((each) => named.some((wider) => isPatternSubsetOf(each, wider)));
-  if (held.length === 0) return null;
+    .filter((each) => floorNames.some((wider) => isPatternSubsetOf(each, wider)));
+  if (underFloor.length === 0) return null;
   return {
-    names: dropSubsumedPatterns(held.map(({ pattern }) => pattern)).toSorted(),
-    excludeNames: sortedUnion([inherited.excluded, inherited.unresolved, dropSubsumedPatterns(lost)]),
-    ...settingsWithOverrides(inherited.guarded, [...held, ...relaxed]),
+    names: dropSubsumedPatterns(underFloor.map(({ pattern }) => pattern)).toSorted(),
+    excludeNames: sortedUnion([
+      inherited.excluded,
+      inherited.unresolved,
+      dropSubsumedPatterns(excludedByFloors),
+    ]),
+    ...settingsWithOverrides(inherited.guarded, [...underFloor, ...relaxed]),
   };
 }
 
@@ -80,9 +86,9 @@ export function fallsBelowFloor(
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lists = [named, atFloor.names ?? [], overriddenIn(atFloor), exceptions];
   const { patterns, leftOut } = withOverlaps(lists, { overlaps: namesMax, steps: 200_000 });
-  const held = patterns.filter((pattern) => isUnder(floors, pattern));
-  if (leftOut.length > 0 || held.length > namesMax) return true;
-  return held.map(placeholderNameFor).some((name) => {
+  const underFloor = patterns.filter((pattern) => isUnder(floors, pattern));
+  if (leftOut.length > 0 || underFloor.length > namesMax) return true;
+  return underFloor.map(placeholderNameFor).some((name) => {
     const least = settingsForName(atFloor, name);
     const actual = settingsForName(coverage, name);
     return least !== null && (actual === null || isMilder(actual, least));
@@ -109,7 +115,5 @@ function isMilder(a: StandInSettings, b: StandInSettings): boolean {
 const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
 
 function setOf(list: readonly string[]): ReadonlySet<string> {
-  const set = sets.get(list) ?? new Set(list);
-  sets.set(list, set);
-  return set;
+  return sets.getOrInsertComputed(list, () => new Set(list));
 }

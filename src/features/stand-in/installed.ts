@@ -1,6 +1,6 @@
 /**
  * Reads which locks the installed stand-in covers: the inverse of `tables.ts`. That can differ from what the policies ask for, because they
- * may have changed since, or an earlier version or `lockwarden render` may have written it. Pure.
+ * may have changed since, or a user may have printed it with `lockwarden render`. Pure.
  */
 import { z } from 'zod';
 import type { AdmissionBindingSpec, AdmissionPolicySpec } from '../../kube-client/objects.ts';
@@ -15,9 +15,9 @@ import { weakenedFieldOf } from './bindings.ts';
 import { noOpStandInObjects } from './policies.ts';
 import type { StandInCoverage, StandInScope, StandInSettings } from './scope.ts';
 
-/** The admission policy that checks locks, and its binding, in the no-op form that the manifests install. */
+/** The admission policy that checks locks, and its binding, as the manifests install them. */
 export const standInTheftObjects = noOpStandInObjects.filter(
-  (object) => object.metadata?.name === standInPolicyNames.locks,
+  (each) => (isBinding(each) ? each.spec?.policyName : each.metadata?.name) === standInPolicyNames.locks,
 );
 
 const texts = z.array(z.string());
@@ -39,7 +39,7 @@ export function installedStandInScope(
   const names = tableOf(policy, 'names', texts);
   const overrides = tableOf(policy, 'overrides', z.array(texts));
   const settings = tableOf(policy, 'settings', z.array(texts));
-  // Up to version 0.5, the stand-in let every release pass.
+  // A stand-in that a user has printed and kept may lack this check.
   const checksReleases = (policy.variables ?? []).some(({ name }) => name === 'isStranger');
 
   const coverageOf = (number: number): StandInCoverage | null => {
@@ -117,7 +117,7 @@ function settingsOf(
   };
 }
 
-/** Turns a regular expression of `patternOf` back into its name patterns. */
+/** Turns a regular expression that `patternOf` in tables.ts has made back into its name patterns. */
 export function patternsOf(expression: string): readonly string[] {
   if (expression === '') return [];
   return expression.split('|').map((each) => each.replaceAll('.*', '*').replaceAll(/[[\]]/g, ''));

@@ -19,14 +19,14 @@ interface StandInPattern {
  * A namespace's default settings, from the widest pattern, and overrides for the narrower ones.
  *
  * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in uses the narrowest pattern that a lock's name matches.
- * `regions` has the exact settings of the patterns and their intersections, so each pattern gets the mildest settings of the regions for
- * which the stand-in would use it.
+ * `exact` has the settings of the patterns and their intersections. Each pattern gets the mildest settings among those entries for which the
+ * stand-in would use it.
  */
 export function settingsWithOverrides(
   patterns: readonly string[],
-  regions: readonly PatternSettings[],
+  exact: readonly PatternSettings[],
 ): StandInSettings & { readonly overrides?: readonly StandInOverride[] } {
-  const entries = narrowestFirst(patterns, regions);
+  const entries = narrowestFirst(patterns, exact);
   const usual = entries.at(-1)?.settings ?? toStandInSettings(builtInDefaults);
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
   const kept: StandInPattern[] = [];
@@ -45,7 +45,7 @@ export function settingsWithOverrides(
 
 function narrowestFirst(
   patterns: readonly string[],
-  regions: readonly PatternSettings[],
+  exact: readonly PatternSettings[],
 ): readonly StandInPattern[] {
   const intern = interner();
   const entries = patterns
@@ -53,7 +53,7 @@ function narrowestFirst(
       (a, b) => patternSpecificity(b) - patternSpecificity(a) || starsOf(a) - starsOf(b) || (a < b ? -1 : 1),
     )
     .map((pattern) => ({ pattern, contains: compilePattern(pattern), found: new Set<StandInSettings>() }));
-  for (const [settings, alike] of Map.groupBy(regions, (each) => each.settings)) {
+  for (const [settings, alike] of Map.groupBy(exact, (each) => each.settings)) {
     const converted = intern(toStandInSettings(settings));
     for (const { pattern } of alike) entries.find(({ contains }) => contains(pattern))?.found.add(converted);
   }
@@ -79,8 +79,6 @@ function interner(): (settings: StandInSettings) => StandInSettings {
   const byText = new Map<string, StandInSettings>();
   return (settings) => {
     const text = JSON.stringify(settings);
-    const first = byText.get(text) ?? settings;
-    byText.set(text, first);
-    return first;
+    return byText.getOrInsert(text, settings);
   };
 }

@@ -1,5 +1,6 @@
 /**
- * Builds the stand-in's two ValidatingAdmissionPolicies, and their bindings:
+ * Builds the stand-in, with which the API server protects Leases while lockwarden is down. It tells that from the heartbeat, a Lease that
+ * the replicas renew. The stand-in is two ValidatingAdmissionPolicies, with their bindings:
  *
  * - lockwarden-switch rejects writes that are certainly too early, while the heartbeat is expired.
  * - lockwarden-guard lets only lockwarden change the heartbeat. Others may label and annotate it, and restore a missing one.
@@ -9,7 +10,6 @@
  */
 import type { AdmissionObject } from '../../webhook/registration/admission-paths.ts';
 import type {
-  AdmissionBindingSpec,
   AdmissionPolicy,
   AdmissionPolicySpec,
   ResourceRule,
@@ -20,12 +20,9 @@ import type { SpecClauseId } from '../../core/clauses.ts';
 import { controlPlaneDeleters } from '../../core/holder/identity.ts';
 import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import {
-  admissionBinding,
   admissionPolicy,
   leaseParamKind,
-  leaseParamRef,
   admissionMetadataOf,
-  selectNamespaces,
 } from '../../webhook/registration/admission-objects.ts';
 import {
   all,
@@ -46,7 +43,8 @@ import {
   type SeenHeartbeat,
 } from '../../webhook/heartbeat/frozen-view.ts';
 import { scopeCelVariables } from './tables.ts';
-import type { StandInScope } from './scope.ts';
+import { coverageIn, type StandInScope } from './scope.ts';
+import { confiningBindingOf, sparedNamespaces } from './bindings.ts';
 import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { standInPolicyNames } from '../../webhook/replica/names.ts';
 
@@ -59,42 +57,33 @@ interface StandInOptions {
   readonly frozenViews?: readonly SeenHeartbeat[];
 }
 
-/**
- * The most namespaces that the binding excludes.
- * LIMIT: the API server parses the binding's selector again on each write. It only saves evaluating the admission policy, which ignores all
- * excluded namespaces anyway.
- */
-const bindingExclusionsMax = 50;
-
 /** The parts of the specs that the manifests leave empty, because they depend on policies and on lockwarden's user name. */
-type Contents = Partial<
-  Record<'locks' | 'heartbeat', AdmissionPolicySpec> &
-    Record<'locksBinding' | 'heartbeatBinding', AdmissionBindingSpec>
->;
+type Contents = Partial<Record<'locks' | 'heartbeat', AdmissionPolicySpec>>;
 
 /**
  * Builds the stand-in's objects for a scope. Policies come before bindings. Equal options give equal objects.
  *
- * INVARIANT: no policy relies on its binding to spare a write. An API server loads them separately, so it may pair a filled-in policy with
- * a no-op binding, which selects all namespaces and names no parameter.
+ * INVARIANT: no policy relies on its binding to spare a write, because the manifests' bindings do not follow the scope, and a cluster
+ * may store another one that selects all namespaces and names no parameter.
  */
 export function standInObjects(options: StandInOptions): readonly AdmissionObject[] {
   const { scope, ownNamespace } = options;
-  if (scope.others === null && scope.classes.length === 0) return noOpStandInObjects;
-  // lockwarden's own namespace stays selected, because the dry run that asks for the cached heartbeat goes to a Lease there.
-  const excluded = scope.unguarded.filter((each) => each !== ownNamespace).slice(0, bindingExclusionsMax);
-  const [locks, ...others] = objectsWith({
+  const coversNothing = scope.others === null && scope.classes.length === 0;
+  const policies = coversNothing ? noOpStandInPolicies : filledPolicies(options);
+  // lockwarden's own namespace stays selected, because it has the heartbeat, and the dry run that asks for the cached one goes there.
+  const spared = sparedNamespaces.filter((each) => each !== ownNamespace && coverageIn(scope, each) === null);
+  return [...policies, ...policies.map((each) => confiningBindingOf(each, ownNamespace, spared))];
+}
+
+function filledPolicies(options: StandInOptions): readonly AdmissionPolicy[] {
+  const { ownNamespace } = options;
+  const [locks, heartbeat] = policiesWith({
     locks: lockPolicy(options),
     heartbeat: heartbeatPolicy(options),
-    locksBinding: {
-      paramRef: leaseParamRef(ownNamespace, heartbeatLeaseName),
-      ...inNamespaces('NotIn', excluded),
-    },
-    heartbeatBinding: inNamespaces('In', [ownNamespace]),
   });
   return [
-    answering(withSuspensionCheck(locks, ownNamespace), ownNamespace),
-    ...others.map((each) => withSuspensionCheck(each, ownNamespace)),
+    withHeartbeatAnswer(withSuspensionCheck(locks, ownNamespace), ownNamespace),
+    withSuspensionCheck(heartbeat, ownNamespace),
   ];
 }
 
@@ -102,7 +91,7 @@ export function standInObjects(options: StandInOptions): readonly AdmissionObjec
  * Adds the validation that answers a special dry run with the cached heartbeat's renew time. It also answers during a suspension, because
  * no answer means that the cache lacks the heartbeat.
  */
-function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPolicy {
+function withHeartbeatAnswer(policy: AdmissionPolicy, ownNamespace: string): AdmissionPolicy {
   const { spec = {} } = policy;
   const answer = heartbeatAnswerCel(ownNamespace);
   const variables = [...(spec.variables ?? []), ...celVariablesOf(answer.variables)];
@@ -111,21 +100,25 @@ function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPoli
 }
 
 /**
- * The stand-in's objects in the form that validates nothing, as in the manifests and whenever the stand-in covers no lock.
+ * The stand-in's policies in the form that validates nothing, as in the manifests and whenever the stand-in covers no lock.
  *
  * INVARIANT: each equals its counterpart in `standInObjects`, minus some `spec` fields. So reapplying the manifests removes nothing that
- * lockwarden has filled in. A server-side apply replaces a policy's `matchConstraints` as a whole, so lockwarden puts its namespace
- * selectors on the bindings. In this form, no binding names a parameter Lease: if that Lease is missing, Kubernetes 1.37 fetches it again
- * on every matching write.
+ * lockwarden has filled in.
  */
-export const noOpStandInObjects: readonly AdmissionObject[] = objectsWith({});
+export const noOpStandInPolicies = policiesWith({});
+
+/** The stand-in as the manifests install it. */
+export const noOpStandInObjects: readonly AdmissionObject[] = [
+  ...noOpStandInPolicies,
+  ...noOpStandInPolicies.map((each) => confiningBindingOf(each, 'lockwarden-system', sparedNamespaces)),
+];
 
 /** Whether none of the objects has validations. Such objects need not exist in the cluster. */
 export function objectsValidateNothing(objects: readonly AdmissionObject[]): boolean {
   return objects.every((object) => !('validations' in (object.spec ?? {})));
 }
 
-function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...AdmissionObject[]] {
+function policiesWith(contents: Contents): readonly [AdmissionPolicy, AdmissionPolicy] {
   const locks = admissionMetadataOf('switch', standInPolicyNames.locks);
   const heartbeat = admissionMetadataOf('switch', standInPolicyNames.heartbeat);
   // A deletecollection is admitted once per object, without a request name, so DELETE cannot use `resourceNames`.
@@ -133,7 +126,6 @@ function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...Admissio
     { ...leases('CREATE', 'UPDATE'), resourceNames: [heartbeatLeaseName] },
     leases('DELETE'),
   ];
-  const validationActions = ['Deny'];
   return [
     admissionPolicy(locks, {
       paramKind: leaseParamKind,
@@ -141,16 +133,6 @@ function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...Admissio
       ...contents.locks,
     }),
     admissionPolicy(heartbeat, { ...inertSpec(heartbeatRules), ...contents.heartbeat }),
-    admissionBinding(locks, {
-      policyName: standInPolicyNames.locks,
-      validationActions,
-      ...contents.locksBinding,
-    }),
-    admissionBinding(heartbeat, {
-      policyName: standInPolicyNames.heartbeat,
-      validationActions,
-      ...contents.heartbeatBinding,
-    }),
   ];
 }
 
@@ -169,22 +151,32 @@ function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): 
     matchConditions: [{ name: 'may-be-refused', expression }],
     variables: [...scopeCelVariables(scope), ...celVariablesOf(standInCelVariables)],
     validations: [
-      keepsEvidence('strips', 'U7', 'StrippedTiming'),
-      keepsEvidence('floods', 'U19', 'EvidenceTampered'),
-      keepsEvidence('plants', 'U19', 'EvidenceTampered'),
-      keepsEvidence('falsifies', 'U18', 'EvidenceTampered'),
+      tamperingValidation('strips', 'U7', 'StrippedTiming'),
+      tamperingValidation('floods', 'U19', 'EvidenceTampered'),
+      tamperingValidation('plants', 'U19', 'EvidenceTampered'),
+      tamperingValidation('falsifies', 'U18', 'EvidenceTampered'),
       {
         expression: not('variables.isRefused'),
         reason: 'Forbidden',
         message: "lockwarden is down, and the holder's lease has not expired",
-        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${celString(reasonDescriptions.PrematureTakeover)} : ${celString(reasonDescriptions.ForeignRelease)}) + '; held by ' + ${printableNameCel('oldObject.spec.holderIdentity')} + '; free in at most ' + ${leaseSecondsLeftCel} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${howToFree} + (variables.shortens ? ${messageEnd('U6 ForeignRelease')} : ${messageEnd('U11 ForeignRelease')}))`,
+        messageExpression: earlyWriteMessageCel(),
       },
     ],
   };
 }
 
+/** The message for a takeover or a release before the lease has expired. */
+function earlyWriteMessageCel(): string {
+  const { PrematureTakeover, ForeignRelease } = reasonDescriptions;
+  const what = `(variables.takes ? ${celString(PrematureTakeover)} : ${celString(ForeignRelease)})`;
+  const holder = printableNameCel('oldObject.spec.holderIdentity');
+  const releaseRule = `(variables.shortens ? ${messageEnd('U6 ForeignRelease')} : ${messageEnd('U11 ForeignRelease')})`;
+  const ending = `(variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${howToFree} + ${releaseRule})`;
+  return `'lockwarden is down: ' + ${messageStart} + ${what} + '; held by ' + ${holder} + '; free in at most ' + ${leaseSecondsLeftCel} + ' s; ' + ${ending}`;
+}
+
 /** Rejects the tampering that the CEL variable `variable` detects. */
-function keepsEvidence(
+function tamperingValidation(
   variable: string,
   clause: SpecClauseId,
   reason: ViolationReason,
@@ -201,11 +193,9 @@ function keepsEvidence(
  * `to` has every `lockwarden.dev/` annotation of `from`, with the same value. The stand-in and the replicas act on these, so nobody else
  * may change them.
  */
-function keepsNotes(from: string, to: string): string {
-  const [ours, theirs] = [from, to].map((each) => `${each}.metadata.?annotations.orValue({})`) as [
-    string,
-    string,
-  ];
+function keepsOwnAnnotations(from: string, to: string): string {
+  const ours = `${from}.metadata.?annotations.orValue({})`;
+  const theirs = `${to}.metadata.?annotations.orValue({})`;
   return `${ours}.all(k, !k.startsWith('lockwarden.dev/') || (k in ${theirs} && ${theirs}[k] == ${ours}[k]))`;
 }
 
@@ -222,8 +212,8 @@ const onlyLabels = all(
   ...removalFields.map(
     (field) => `object.metadata.?${field}.orValue([]) == oldObject.metadata.?${field}.orValue([])`,
   ),
-  keepsNotes('object', 'oldObject'),
-  keepsNotes('oldObject', 'object'),
+  keepsOwnAnnotations('object', 'oldObject'),
+  keepsOwnAnnotations('oldObject', 'object'),
 );
 
 /**
@@ -263,11 +253,6 @@ function leases(...operations: readonly string[]): ResourceRule {
     resources: ['leases'],
     scope: 'Namespaced',
   };
-}
-
-function inNamespaces(operator: 'In' | 'NotIn', names: readonly string[]): AdmissionBindingSpec {
-  const namespaceSelector = selectNamespaces(operator, names);
-  return { matchResources: { matchPolicy: 'Equivalent', namespaceSelector } };
 }
 
 const messageStart = "'lease/' + request.namespace + '/' + request.name + ': '";

@@ -20,13 +20,14 @@ import { sortedUnion, type StandInCoverage, type StandInScope } from './scope.ts
 import { fitScope } from './tables.ts';
 
 /** The namespaces with built-in rules. They are listed even if the replica has not seen them. */
-const builtIn = [...excludedNamespaces, istioPreemptibleLocks.namespace];
+const builtInNamespaces = [...excludedNamespaces, istioPreemptibleLocks.namespace];
 
 /** LIMIT: a placeholder for all namespaces that the replica has not seen yet. It is no valid name, so it collides with none. */
-const unseen = '-';
+const unseenNamespace = '-';
 
 interface KeyedCoverage {
   readonly coverage: StandInCoverage | null;
+  /** The coverage as JSON, by which namespaces with equal ones are grouped. */
   readonly key: string;
   /**
    * A simpler coverage that ignores the patterns of LockPolicies but respects the floors, in case the exact one does not fit into the
@@ -60,17 +61,17 @@ function coveragesIn(store: PolicyStore): Coverages {
         : each.spec,
     );
     const named = store.standsFor(namespace) ?? namespace;
-    const key = builtIn.includes(named) || isExcludedNamespace(named) ? namespace : JSON.stringify(texts);
-    const entry = byPolicies.get(key) ?? coverageWithFloors(store, namespace, sorted);
-    byPolicies.set(key, entry);
+    const key =
+      builtInNamespaces.includes(named) || isExcludedNamespace(named) ? namespace : JSON.stringify(texts);
+    const entry = byPolicies.getOrInsertComputed(key, () => coverageWithFloors(store, namespace, sorted));
     cache.set(policies, entry);
     return entry;
   };
 }
 
 function keyed(wanted: StandInCoverage | null, namespace: string): KeyedCoverage {
-  const byPriority = namespace === istioPreemptibleLocks.namespace ? [istioPreemptibleLocks.pattern] : [];
-  const coverage = wanted && { ...wanted, excludeNames: sortedUnion([wanted.excludeNames, byPriority]) };
+  const istioPatterns = namespace === istioPreemptibleLocks.namespace ? [istioPreemptibleLocks.pattern] : [];
+  const coverage = wanted && { ...wanted, excludeNames: sortedUnion([wanted.excludeNames, istioPatterns]) };
   return { coverage, key: JSON.stringify(coverage) };
 }
 
@@ -103,10 +104,8 @@ function coverageWithFloors(
     };
   };
   const extremes = [[], mildestPolicyOf(policies)].map(settingsAmong);
-  const exact = keyed(
-    standInCoverageOf(groupPatterns(policies, settingsAmong(policies)), extremes),
-    namespace,
-  );
+  const groups = groupPatterns(policies, settingsAmong(policies));
+  const exact = keyed(standInCoverageOf(groups, extremes), namespace);
   const atFloor = keyed(coverageAtFloor(policies, settingsAmong), namespace);
   if (atFloor.coverage === null) return exact;
   return fallsBelowFloor(exact.coverage, atFloor.coverage, policies) ? atFloor : { ...exact, atFloor };
@@ -127,10 +126,10 @@ export function standInScopeOf(store: PolicyStore, ownNamespace: string): StandI
 }
 
 function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages): StandInScope {
-  const { coverage: others, key: otherKey } = coverageIn(unseen);
+  const { coverage: others, key: otherKey } = coverageIn(unseenNamespace);
   const classes = new Map<string, { readonly coverage: StandInCoverage; readonly namespaces: string[] }>();
   const unguarded = new Set([ownNamespace]);
-  for (const namespace of new Set([...builtIn, ...[...store.namespaces].sort()])) {
+  for (const namespace of new Set([...builtInNamespaces, ...[...store.namespaces].sort()])) {
     if (namespace === ownNamespace) continue;
     const { coverage, key } = coverageIn(namespace);
     if (coverage === null) unguarded.add(namespace);

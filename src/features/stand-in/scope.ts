@@ -1,4 +1,4 @@
-/** The stand-in's scope: the locks that it covers, and its settings for them. A coverage is the part for one namespace. */
+/** The locks that the stand-in protects while lockwarden is down, and its settings for them. A *coverage* is the part for one namespace. */
 import type { LabelSelector } from '../../kube-client/objects.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
@@ -47,7 +47,7 @@ export interface StandInScope {
    * namespace of cluster-wide policies.
    */
   readonly leftOut: readonly string[];
-  /** The namespace selector of the installed binding, if the scope was read from the cluster or a confining binding applies. */
+  /** The namespace selector of the installed binding, if the scope was read from the cluster, or somebody else manages the binding. */
   readonly selector?: LabelSelector;
 }
 
@@ -61,9 +61,8 @@ export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInS
 }
 
 /** The stand-in's coverage of a namespace. Null if it covers no lock there. */
-function coverageIn(scope: StandInScope, namespace: string): StandInCoverage | null {
-  const byNamespace = cache.get(scope) ?? coverageByNamespace(scope);
-  cache.set(scope, byNamespace);
+export function coverageIn(scope: StandInScope, namespace: string): StandInCoverage | null {
+  const byNamespace = cache.getOrInsertComputed(scope, () => coverageByNamespace(scope));
   const own = byNamespace.get(namespace);
   const unlisted = namespace.startsWith(openShiftNamespacePrefix) ? null : scope.others;
   return own === undefined ? unlisted : own;

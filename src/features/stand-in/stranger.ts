@@ -1,4 +1,7 @@
-/** The part of core/holder/relation.ts that one write can prove, in CEL. It uses the variables of `expressions.ts`. */
+/**
+ * The stand-in's CEL test that a writer is not the lock's holder, so that it may not release or shorten the lease. It is the part of
+ * core/holder/relation.ts that a single write can prove, and uses the CEL variables of `expressions.ts`.
+ */
 import { identityLengthMax } from '../../core/holder/holder-pod.ts';
 import { releasersGroup } from '../../core/holder/identity.ts';
 import { hostNameLengthMax, podNameSuffixes, uuidPattern } from '../../core/holder/pod-names.ts';
@@ -18,7 +21,7 @@ const { holder, duration, renewTime, entries } = oldLeaseCel;
 export const tokenNamesCel = (of: 'pod' | 'node'): string =>
   `request.userInfo.?extra[?'authentication.kubernetes.io/${of}-name'].orValue([])`;
 
-const without = (text: string, suffix: string): string =>
+const withoutSuffix = (text: string, suffix: string): string =>
   `${text}.substring(0, size(${text}) - size(${text}.find('${suffix}$')))`;
 
 /** The holder's identity contains the name of the requester's pod or node, as in `containsPodName` and `containsNodeName`. */
@@ -27,14 +30,14 @@ const namesRequester = `(${tokenNamesCel('pod')} + ${tokenNamesCel('node')}.map(
 /** The workload of the pod name `n`, as in `workloadOf`. Empty if there is none. */
 const workload = podNameSuffixes.reduceRight(
   (otherwise, { kind, suffix, nameLength }) =>
-    `n.matches('.${suffix}$')${nameLength ? ` && size(n) == ${nameLength}` : ''} ? '${kind}/' + ${without('n', suffix)} : ${otherwise}`,
+    `n.matches('.${suffix}$')${nameLength ? ` && size(n) == ${nameLength}` : ''} ? '${kind}/' + ${withoutSuffix('n', suffix)} : ${otherwise}`,
   "''",
 );
 
 /** The identity is the name of another pod of the requester's workload, alone or with a UUID. */
 const isSibling = all(
   `size(${holder}) <= ${identityLengthMax}`,
-  `${tokenNamesCel('pod')}.map(pod, [pod, ${without(holder, `_${uuidPattern}`)}].map(n, ${workload})).exists(pair, pair[0] != '' && pair[0] == pair[1])`,
+  `${tokenNamesCel('pod')}.map(pod, [pod, ${withoutSuffix(holder, `_${uuidPattern}`)}].map(n, ${workload})).exists(pair, pair[0] != '' && pair[0] == pair[1])`,
   not(namesRequester),
 );
 
@@ -46,6 +49,7 @@ const showsRenewal = all(
   `timestamp(${renewTime}) >= timestamp(${acquireTime}) + duration('${renewedAfterMs}ms')`,
 );
 
+/** A program keeps renewing the Lease, as in core/holder/running-election.ts. */
 const isRunningElection = all(
   'variables.created.exists(c, variables.before.all(t, t > c))',
   `${kubectlOwns(entryOwnsCel.renewTime)} ? !${kubectlOwns(entryOwnsCel.holder)} : type(${acquireTime}) != string || ${showsRenewal}`,

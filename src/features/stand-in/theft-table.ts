@@ -1,6 +1,6 @@
 /**
- * Writes the settings for provable thefts as text, which a fixed expression reads. So policies supply no code, and compiling takes about as
- * long with a full table as with none. Pure.
+ * Encodes the settings of all namespaces as one string, the *table*, which a fixed CEL expression reads in the condition of the webhook
+ * that fails closed (provable-thefts.ts). So policies supply no code, and compiling takes about as long with a full table as with none. Pure.
  *
  * A row has entries, of which the first with a matching pattern applies. An entry has a pattern of lock names, a tolerance, the exempt
  * users and the exempt groups. The row ends with its namespaces.
@@ -95,7 +95,7 @@ export interface TheftTable {
   readonly clockSkewMs: number;
 }
 
-/** Reads the table back from a match condition. Null if that has none, as before version 0.4.0. */
+/** Reads the table back from a match condition. Null if that has none. */
 export function readTheftTable(condition: string): TheftTable | null {
   const [, text, skew] =
     /\['((?:[^'\\]|\\.)*)'\.split\('\\n'\).*?\+ duration\('([\d.]+)ms'\)/su.exec(condition) ?? [];

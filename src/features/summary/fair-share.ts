@@ -19,7 +19,7 @@ export function trimFairly<Row>(
   const sized = rows
     .map((row) => ({ row, ...ownerOf(row), bytes: Buffer.byteLength(JSON.stringify(row)) + 1 }))
     .sort((a, b) => b.lastMs - a.lastMs);
-  // A rank can be costly to find.
+  // Ranks are computed only if some rows must go, because that can be costly.
   const isFull = sized.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax;
   const ranks = [...Map.groupBy(sized, ({ row }) => (isFull ? rankOf(row) : 0))].sort(([a], [b]) => b - a);
   const queue = ranks.flatMap(([, equals]) =>
@@ -28,10 +28,13 @@ export function trimFairly<Row>(
       ({ namespace }) => namespace,
     ),
   );
+  const result: Record<'kept' | 'dropped', Row[]> = { kept: [], dropped: [] };
   let total = 0;
-  const end = queue.findIndex(({ bytes }) => (total += bytes) > bytesMax);
-  const kept = queue.map(({ row }) => row);
-  return { kept, dropped: end < 0 ? [] : kept.splice(end) };
+  for (const { row, bytes } of queue) {
+    total += bytes;
+    result[total > bytesMax ? 'dropped' : 'kept'].push(row);
+  }
+  return result;
 }
 
 /** Sorts items as in fair queueing: by the bytes of the same owner's earlier items. Ties keep their original order. */

@@ -37,7 +37,7 @@ const tally = z.array(z.tuple([ms, ms, z.int().min(1)])).min(1);
 
 /** One process of a replica, from its start to its exit. */
 const run = z.looseObject({
-  /** Empty if only other replicas have noted the run, because it is of an older release or could not write the summary. */
+  /** Empty if only other replicas have noted the run, because it could not write the summary. */
   id: z.string(),
   replica: z.string(),
   /** The summary has the results of all requests that the run handled between `fromMs` and `savedMs`. */
@@ -71,10 +71,7 @@ const violationIdentity = z.looseObject({
   alsoViolated: z.array(z.string()),
 });
 
-/**
- * A note on something that the summary lacks in a period. Version 0.3.0 loses the optional fields when it saves. Without them, a note
- * claims a longer or a graver gap.
- */
+/** A note on something that the summary lacks in a period. Without its optional fields, a note claims a longer or a graver gap. */
 const note = z.looseObject({
   of: z.string(),
   namespace: z.string(),
@@ -83,7 +80,7 @@ const note = z.looseObject({
   partsMs: z.array(ms).optional(),
   /** For bypasses: each may have been a holder's own write. */
   mayBeHolder: z.literal(true).optional(),
-  /** For missed records: they had been saved, but the summary went back to an earlier state. Version 0.7.0 reads it as a failed feature. */
+  /** For missed records: they had been saved, but the summary went back to an earlier state. */
   wasSaved: z.literal(true).optional(),
   /** The writes may break these rules, but the policies with this hash would not have rejected them. */
   allowed: z.object({ rules: z.array(z.string()), policies: z.string() }).optional(),
@@ -112,7 +109,8 @@ const summarySchema = z.looseObject({
   ),
   /**
    * When the summary is incomplete, because rows were dropped for lack of room, writes bypassed the webhook, answers came late, a replica
-   * missed the key, a feature failed, or a backup was restored. It also notes takeovers that only a longer tolerance allowed. An empty namespace stands for any.
+   * did not recognise the API server's calls, a feature failed, or a backup was restored. It also notes takeovers that only a longer
+   * tolerance allowed. An empty namespace stands for any.
    */
   dropped: z.array(note),
 });

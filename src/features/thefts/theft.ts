@@ -21,9 +21,9 @@ export function theftIn(
   if (outcome === 'Deny' || dryRun) return null;
   const found = violations.find(({ reason, isCapped }) => isCapped !== true && theftReasons.includes(reason));
   if (found === undefined) return null;
-  return isOfCamel === true || isIstioLock(lock) || matchesAnyName(unenforcedLockNames, lock.name)
-    ? null
-    : found;
+  const isEarlyByDesign =
+    isOfCamel === true || isIstioLock(lock) || matchesAnyName(unenforcedLockNames, lock.name);
+  return isEarlyByDesign ? null : found;
 }
 
 /** An allowed write that takes a live lock, or opens it to the next candidate. It is followed until its fate is known. */
@@ -61,7 +61,7 @@ export function fateOf(suspect: Suspect, write: StoredWrite): Fate {
   return holder !== null && write.hasNewRenewTime ? 'harmless' : 'open';
 }
 
-/** The part of a record by which a list can show that it was stored. */
+/** The fields of a lock's record that are compared with a listed lock, to tell whether a write was stored. */
 export type Claim = Pick<LockRecord, 'holder' | 'transitions'> &
   Record<'acquiredMs' | 'renewedMs', number | null>;
 

@@ -40,7 +40,7 @@ export type AuditedWrite = ObservedLockWrite | UnseenWrite;
 
 type Content = Pick<ObservedLockWrite, 'shows' | 'object'>;
 
-const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
+const writeVerbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
 /** Whether a value is an audit event in the API server's own format. The items of an EventList may omit `kind` and `apiVersion`. */
 export function isAuditEvent({ kind, apiVersion, auditID, stage }: RawAuditEvent): boolean {
@@ -53,7 +53,7 @@ export function isLockWriteEvent(event: AuditEvent): boolean {
 }
 
 export function isWriteVerb(verb: string): boolean {
-  return verbs.includes(verb);
+  return writeVerbs.includes(verb);
 }
 
 /** Whether the API server has left the objects out of an event that was too large. */
@@ -67,7 +67,7 @@ export const auditedWritesOf = memoizeLast(writesOf);
 function writesOf(event: AuditEvent): readonly AuditedWrite[] | SkipReason {
   const kind = auditedKindOf(event);
   const { verb, stage, responseStatus, requestReceivedTimestamp, stageTimestamp } = event;
-  if (kind === null || !verbs.includes(verb)) return 'other';
+  if (kind === null || !isWriteVerb(verb)) return 'other';
   if (stage !== 'ResponseComplete') return 'unfinished';
   const status = responseStatus.code;
   if (status === null) return 'notEvents';
@@ -77,7 +77,8 @@ function writesOf(event: AuditEvent): readonly AuditedWrite[] | SkipReason {
   const storedAt = parseAuditTimestampMs(stageTimestamp) ?? arrivedAt;
 
   const isCreate = verb === 'create' || status === 201;
-  const operation = verb.startsWith('delete') ? 'DELETE' : isCreate ? 'CREATE' : 'UPDATE';
+  const storingOperation = isCreate ? 'CREATE' : 'UPDATE';
+  const operation = verb.startsWith('delete') ? 'DELETE' : storingOperation;
   const contents = contentsOf(event, kind, isCreate);
   if (typeof contents === 'string') return [unseenWrite(event, kind, contents)];
   return contents.map(({ shows, object }, index) => {
@@ -141,11 +142,8 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
   if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
   // Clients that ask for metadata only, such as the garbage collector, get a Lease without its spec. That is enough only for the kinds
   // whose record is an annotation.
-  if (
-    !hasRecordInAnnotation(kind) &&
-    ((responseKind !== '' && responseKind !== kind) || !hasLeaseSpec(response))
-  )
-    return null;
+  const isOtherKind = responseKind !== '' && responseKind !== kind;
+  if (!hasRecordInAnnotation(kind) && (isOtherKind || !hasLeaseSpec(response))) return null;
   return [{ shows: 'stored', object: response }];
 }
 

@@ -1,7 +1,7 @@
 /** Selects the audit events that each command needs. Most lines are discarded without parsing their JSON. */
 import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import { workloadKindOfResource } from '../../kube-client/workload-resources.ts';
-import { mayBeLeaderWork } from '../../features/diagnosis/work/overlaps.ts';
+import { mayBeLeaderWork } from './work/overlaps.ts';
 import { isWriteVerb, targetKindOf } from './audit-event.ts';
 import type { AuditRequestFields } from './audit-line.ts';
 import type { AuditRequest } from './audit-check.ts';
@@ -19,8 +19,8 @@ export function filterFieldsOf({ verb, user, objectRef, responseStatus }: AuditR
   return { verb, username: user.username, apiGroup, resource, subresource, code: responseStatus.code ?? NaN };
 }
 
-// INVARIANT: these work in any export format. They omit the closing quote, which is escaped if the event is a string inside another object.
-// No JSON encoder escapes letters.
+// INVARIANT: these patterns work in any export format. They omit the closing quote, which is escaped if the event is a string inside another
+// object. No JSON encoder escapes letters.
 const lockResource = new RegExp(`"(?:${lockKindPatterns.resource})`);
 const podRemoval = /"(?:delete|eviction)/;
 

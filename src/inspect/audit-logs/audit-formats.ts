@@ -53,16 +53,15 @@ function fieldOf(column: string): keyof AuditEvent | undefined {
   return fieldsByColumn.get((column.split(' [')[0] ?? '').replaceAll(/[\s_]/g, '').toLowerCase());
 }
 
-function namesEvents(columns: readonly string[]): boolean {
+function areEventColumns(columns: readonly string[]): boolean {
   const found = columns.map(fieldOf);
   return found.includes('auditID') && found.includes('stage');
 }
 
 /** Converts a row of a table such as Azure's AKSAudit. */
 function fromRow(row: RawAuditEvent): RawAuditEvent | null {
-  if (row.kind !== undefined || !namesEvents(Object.keys(row))) return null;
-  const cells = Object.entries(row).map(([column, cell]) => [fieldOf(column) ?? column, cell] as const);
-  return Object.fromEntries(cells);
+  if (row.kind !== undefined || !areEventColumns(Object.keys(row))) return null;
+  return rowOf(Object.keys(row), Object.values(row));
 }
 
 function rowOf(columns: readonly string[], cells: readonly unknown[]): RawAuditEvent {
@@ -75,7 +74,7 @@ function rowOf(columns: readonly string[], cells: readonly unknown[]): RawAuditE
  */
 function fromTable(table: Unchecked<Record<'columns' | 'rows', unknown>>): readonly RawAuditEvent[] | null {
   const columns = asList(table.columns).map((column) => stringFieldsOf(column, ['name']).name);
-  if (!namesEvents(columns)) return null;
+  if (!areEventColumns(columns)) return null;
   return asList(table.rows).map((cells) => rowOf(columns, asList(cells)));
 }
 
@@ -85,7 +84,7 @@ export type CsvRowParser = (line: string) => RawAuditEvent | null;
 /** Builds a parser for the rows under a CSV header. Null if the line is not the header of a table of audit events. */
 export function csvRowParser(header: string): CsvRowParser | null {
   if (!/audit.?id/i.test(header)) return null;
-  const separator = [',', ';', '\t'].find((each) => namesEvents(csvCellsOf(header, each)));
+  const separator = [',', ';', '\t'].find((each) => areEventColumns(csvCellsOf(header, each)));
   if (separator === undefined) return null;
   const columns = csvCellsOf(header, separator);
   return (line) => {

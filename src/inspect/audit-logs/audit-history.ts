@@ -6,21 +6,21 @@ import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey, podUidKey } from '../../core/locks/write.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
-import { isSystemLease } from '../../features/diagnosis/elections.ts';
+import { isSystemLease } from '../../diagnosis/evidence/elections.ts';
 import {
   classifyManager,
   type AuditedClient,
   type PodBoundToToken,
   type LockWriteEvent,
-} from '../../features/history/event.ts';
-import { nextHistory, emptyHistory, leadingTerms, type TermHistory } from '../../features/history/history.ts';
-import type { LeadershipTerm } from '../../features/history/term.ts';
+} from '../../history/event.ts';
+import { nextHistory, emptyHistory, leadingTerms, type TermHistory } from '../../history/history.ts';
+import type { LeadershipTerm } from '../../history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { auditedWritesOf, type AuditedWrite } from './audit-event.ts';
 import { stateAfterWrite, type KnownLockState } from '../locks/seen-write.ts';
 
-interface FollowedLock {
+export interface FollowedLock {
   readonly lock: LockRef;
   /** The lock as `KIND/NAMESPACE/NAME`. */
   readonly key: string;
@@ -37,12 +37,12 @@ interface HistoryStep {
   readonly write: LockWriteEvent;
 }
 
-/** LIMIT: as many locks as `replay` tracks. */
-const locksMax = 20_000;
+/** LIMIT: bounds the memory, at as many locks as `lockwarden replay` tracks. */
+export const locksMax = 20_000;
 /** LIMIT: only the latest terms of a lock matter. */
 const pastMax = 32;
 /** LIMIT: a longer write counts as slow, because a healthy API server needs a few milliseconds. */
-const promptMs = 100;
+const slowWriteMs = 100;
 
 export class AuditHistories {
   readonly #locks = new Map<string, FollowedLock>();
@@ -50,10 +50,6 @@ export class AuditHistories {
 
   get(key: string): FollowedLock | undefined {
     return this.#locks.get(key);
-  }
-
-  all(): Iterable<FollowedLock> {
-    return this.#locks.values();
   }
 
   /** A lock's latest terms, oldest first, including the current one. */
@@ -112,8 +108,8 @@ function writeEventOf(
   const client = auditedClientOf(event);
   // lockwarden patches a lock only to release it, so the effect is known even without the object.
   const isRelease = verb === 'patch' && classifyManager(client.agent) === 'lockwarden';
-  const record =
-    after === null && !isRelease ? null : (lockRecordOf(after?.state ?? null) ?? emptyLockRecord);
+  const hasContent = after !== null || isRelease;
+  const record = hasContent ? (lockRecordOf(after?.state ?? null) ?? emptyLockRecord) : null;
   const basedOn = isShown ? (logged.request?.basedOn ?? '') : '';
   const version = before?.isSent === false ? asText(metadataOf(before.object).resourceVersion) : '';
   const { pod } = client;
@@ -121,8 +117,9 @@ function writeEventOf(
   const isOfPod =
     pod !== null && (record === null || isIdentityOfOnePod(record.holder ?? '', { ...pod, uid }));
   const isDeletion = isShown ? logged.shows === 'deleted' : verb === 'delete';
+  const didUnlessDeleted = hasContent ? 'stored' : 'wrote';
   return {
-    did: isDeletion ? 'deleted' : record === null ? 'wrote' : 'stored',
+    did: isDeletion ? 'deleted' : didUnlessDeleted,
     record,
     atMs: storedMs(event, logged),
     // A precondition on another version shows that the log lacks writes, such as another API server's.
@@ -143,7 +140,7 @@ function storedMs(event: AuditEvent, logged: AuditedWrite): number {
   const arrivedMs = isShown ? logged.arrivedAt : (parseTimestampMs(event.requestReceivedTimestamp) ?? 0);
   const doneMs = isShown ? logged.storedAt : (parseTimestampMs(event.stageTimestamp) ?? arrivedMs);
   return Math.floor(
-    doneMs - arrivedMs < promptMs ? doneMs : arrivedMs + stageLatencyMs(event, 'apf-queue-wait'),
+    doneMs - arrivedMs < slowWriteMs ? doneMs : arrivedMs + stageLatencyMs(event, 'apf-queue-wait'),
   );
 }
 
@@ -159,12 +156,12 @@ export function stageLatencyMs({ annotations }: AuditEvent, stage: string): numb
 
 /** Who sent a request. A controller that impersonates a tenant is reported as its own ServiceAccount and pod, which only `user` names. */
 export function auditedClientOf({ impersonatedUser, user, sourceIPs, userAgent }: AuditEvent): AuditedClient {
-  const asked = impersonatedUser && tokenPodOf(impersonatedUser);
-  const own = tokenPodOf(user);
-  const actor = asked === null && own !== null ? user : (impersonatedUser ?? user);
+  const impersonatedPod = impersonatedUser && tokenPodOf(impersonatedUser);
+  const ownPod = tokenPodOf(user);
+  const actor = impersonatedPod === null && ownPod !== null ? user : (impersonatedUser ?? user);
   return {
     user: actor.username,
-    pod: asked ?? own,
+    pod: impersonatedPod ?? ownPod,
     address: sourceIPs[0] ?? '',
     agent: userAgent,
   };

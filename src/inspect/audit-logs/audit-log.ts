@@ -39,16 +39,17 @@ export async function readAuditLogs(
   onEvent: (event: AuditEvent) => void,
   counts = new AuditLogCounts(),
 ): Promise<AuditLogCounts> {
-  const work = await Work.begin(source);
-  const late = new AuditFileReader(counts, filter);
+  const reading = await ReadProgress.begin(source);
+  const sortedLineReader = new AuditFileReader(counts, filter);
   try {
-    const reach = await measureDisorder(work.files);
-    work.isStreamed = reach !== null;
-    await sortAuditEvents(entriesOf(source, work, counts, filter), reach, {
-      parse: (text, lineNumber) => late.eventsInLine(text, lineNumber),
+    // If the files are nearly in order, their events are sorted while they are read. Otherwise `reach` is null.
+    const reach = await measureDisorder(reading.files);
+    reading.isStreamed = reach !== null;
+    await sortAuditEvents(entriesOf(source, reading, counts, filter), reach, {
+      parse: (text, lineNumber) => sortedLineReader.eventsInLine(text, lineNumber),
       onRepeated: () => (counts.skipped.repeated += 1),
       onEvent: (event) => {
-        work.checked += 1;
+        reading.checked += 1;
         onEvent(event);
       },
     });
@@ -65,21 +66,21 @@ export function unusableLogError(files: readonly string[], why: string): Lockwar
 
 async function* entriesOf(
   { files, stdin, onMetadataOnly }: AuditLogSource,
-  work: Work,
+  reading: ReadProgress,
   counts: AuditLogCounts,
   filter: AuditEventFilter,
 ): AsyncGenerator<readonly AuditEntry[], void, void> {
   const { wrongFiles } = counts;
   const levels: string[] = [];
-  for (const { path: file, size } of work.files) {
+  for (const { path: file, size } of reading.files) {
     const reader = new AuditFileReader(counts, filter);
     // Lines that were added after the order was measured may be in any order.
-    const end = work.isStreamed ? size - 1 : Infinity;
+    const end = reading.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
-    for await (const pieces of splitLog(streamLogAsUtf8(file, work.counted(chunks)))) {
+    for await (const pieces of splitLog(streamLogAsUtf8(file, reading.counted(chunks)))) {
       const entries: AuditEntry[] = [];
       for (const piece of pieces) for (const entry of reader.entriesIn(piece)) entries.push(entry);
-      work.found += entries.length;
+      reading.found += entries.length;
       if (levels.length < sampleSize) {
         levels.push(...entries.flatMap(levelOfLeaseWrite).slice(0, sampleSize));
         if (levels.length >= sampleSize && levels.every((level) => level === 'Metadata')) onMetadataOnly?.();
@@ -103,7 +104,7 @@ function levelOfLeaseWrite(entry: AuditEntry): readonly string[] {
  * Tracks the progress. A full sort has two phases: all files are read first, because the last may be the oldest, and then the events are
  * checked.
  */
-class Work {
+class ReadProgress {
   readonly files: readonly SizedFile[];
   isStreamed = false;
   found = 0;
@@ -116,11 +117,13 @@ class Work {
     this.#bytesTotal = files.reduce((sum, { size }) => sum + size, 0);
   }
 
-  static async begin({ files, progress }: AuditLogSource): Promise<Work> {
+  static async begin({ files, progress }: AuditLogSource): Promise<ReadProgress> {
     if (files.filter((file) => file === '-').length > 1) throw usageError('give `-` once only');
-    const work = new Work(await Promise.all(files.map(async (path) => ({ path, size: await sizeOf(path) }))));
-    progress?.begin(() => work.#describe());
-    return work;
+    const reading = new ReadProgress(
+      await Promise.all(files.map(async (path) => ({ path, size: await sizeOf(path) }))),
+    );
+    progress?.begin(() => reading.#describe());
+    return reading;
   }
 
   async *counted(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
@@ -136,7 +139,7 @@ class Work {
     if (this.checked > 0 && !this.isStreamed)
       return `checked ${this.checked} of ${this.found} events ${share(this.checked, this.found)}`;
     const [read, total] = [this.#bytes, this.#bytesTotal].map((bytes) => Math.round(bytes / 2 ** 20));
-    if (!(this.#bytesTotal > 0)) return `read ${String(read)} MiB`;
+    if (Number.isNaN(this.#bytesTotal) || this.#bytesTotal === 0) return `read ${String(read)} MiB`;
     return `read ${String(read)} of ${String(total)} MiB ${share(this.#bytes, this.#bytesTotal)}`;
   }
 }

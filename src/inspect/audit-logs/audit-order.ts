@@ -54,15 +54,17 @@ export async function sortAuditEvents(
   { parse, onEvent, onRepeated }: SortCallbacks,
 ): Promise<void> {
   const window = new VersionWindow(onEvent);
-  const seen = new Copies();
+  const seen = new DuplicateDetector();
   const unsorted = linesOf(batches);
   for await (const lines of reach === null ? sortLines(unsorted) : sortNearlySorted(unsorted, reach))
     for (const line of lines) {
       const start = line.indexOf('{');
       const times = line.slice(0, line.indexOf(' '));
       const text = line.slice(start);
-      const lineNumber = Number(line.slice(line.indexOf('#') + 1, start));
-      for (const event of lineNumber === 0 ? [JSON.parse(text) as AuditEvent] : parse(text, lineNumber))
+      // `linesOf` describes the format. A line without a number has an event that was parsed and checked before sorting.
+      const lineNumber = line.slice(line.indexOf('#') + 1, start);
+      const events = lineNumber === '' ? [JSON.parse(text) as AuditEvent] : parse(text, Number(lineNumber));
+      for (const event of events)
         if (seen.isRepeated(event, times)) onRepeated();
         else window.push(withoutUnusedRequest(event));
     }
@@ -73,7 +75,7 @@ export async function sortAuditEvents(
  * Detects duplicates. Two audit backends may log one request at different levels, and the copy without the object would make the lock's
  * state unknown.
  */
-class Copies {
+class DuplicateDetector {
   readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<ResourceVersion> }>();
   #times = '';
   /** The first event with the latest timestamps. It enters `#requests` only if a second has the same, which is rare. */
@@ -97,8 +99,10 @@ class Copies {
     // The audit ID is not enough, because a client can choose it with the `Audit-ID` header.
     const [pod] = event.user.extra[podNameKey] ?? [];
     const key = JSON.stringify([event.auditID, event.stage, event.verb, objectKeyOf(event), pod]);
-    const first = this.#requests.get(key) ?? { rank: rankOf(event), versions: new Set() };
-    this.#requests.set(key, first);
+    const first = this.#requests.getOrInsertComputed(key, () => ({
+      rank: rankOf(event),
+      versions: new Set(),
+    }));
     const isNew = first.rank === rankOf(event) && !first.versions.has(versionOf(event));
     first.versions.add(versionOf(event));
     return isNew;
@@ -200,17 +204,19 @@ class VersionWindow {
       this.#newest.set(key, added);
       moveBack(added);
     }
-    this.#take(atMs - windowMs, windowEventsMax);
+    this.#passOn(atMs - windowMs, windowEventsMax);
   }
 
   flush(): void {
-    this.#take(Infinity, 0);
+    this.#passOn(Infinity, 0);
   }
 
-  #take(beforeMs: number, keptMax: number): void {
+  #passOn(beforeMs: number, keptMax: number): void {
     for (; ; this.#taken += 1) {
       const slot = this.#slots[this.#taken % ringLength];
-      if (slot === undefined || !(slot.atMs < beforeMs || this.#added - this.#taken > keptMax)) return;
+      if (slot === undefined) return;
+      const isDue = slot.atMs < beforeMs || this.#added - this.#taken > keptMax;
+      if (!isDue) return;
       this.#slots[this.#taken % ringLength] = undefined;
       if (this.#newest.get(slot.key) === slot) this.#newest.delete(slot.key);
       // Keeps later writes from swapping places with an event that has left.

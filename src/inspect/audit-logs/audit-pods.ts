@@ -7,15 +7,15 @@ import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey } from '../../core/locks/write.ts';
 import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
-import { isSystemLease } from '../../features/diagnosis/elections.ts';
+import { isSystemLease } from '../../diagnosis/evidence/elections.ts';
 import {
   podTermOf,
   electionRoleAt,
   type PodRequest,
   type PodTerm,
   type PodElectionRole,
-} from '../../features/diagnosis/work/role.ts';
-import type { LeadershipTerm } from '../../features/history/term.ts';
+} from './work/role.ts';
+import type { LeadershipTerm } from '../../history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { isDryRun, isWriteVerb, auditedKindOf } from './audit-event.ts';
@@ -57,7 +57,7 @@ export class PodRequestReader {
     if (pod !== null) for (const { followed } of steps) this.#index([pod.id, user], followed.key);
     if (result === 'fenced') setInLruMap(this.#fencedMs, fenceKeyOf(request), doneMs, writersMax);
     this.#waiting.push(request);
-    // In batches, because removing the first item of a long array is slow.
+    // Requests are passed on in batches, because removing the first item of a long array is slow.
     if (this.#waiting.length >= waitingMax) this.#pass(waitingMax / 4);
     else if (doneMs - (this.#waiting[0]?.doneMs ?? doneMs) > 1.25 * lookAheadMs)
       this.#pass(this.#waiting.findIndex((each) => doneMs - each.doneMs <= lookAheadMs));
@@ -99,7 +99,7 @@ function fenceKeyOf({ pod, target: { apiGroup, resource, namespace } }: PodReque
 }
 
 function requestOf(event: AuditEvent, history: AuditHistories): PodRequest | null {
-  const { impersonatedUser: asked, verb, objectRef, responseStatus } = event;
+  const { impersonatedUser, verb, objectRef, responseStatus } = event;
   const arrivedMs = parseTimestampMs(event.requestReceivedTimestamp);
   if (arrivedMs === null) return null;
   const { user, pod, agent } = auditedClientOf(event);
@@ -107,10 +107,12 @@ function requestOf(event: AuditEvent, history: AuditHistories): PodRequest | nul
   const kind = target.name === '' || isSystemLease(target) ? null : auditedKindOf(event);
   const key = kind && describeLock({ kind, namespace: target.namespace, name: target.name });
   const isLock = kind !== null && (!hasRecordInAnnotation(kind) || history.get(key ?? '') !== undefined);
+  const isPodImpersonating =
+    pod !== null && impersonatedUser !== null && !(podNameKey in impersonatedUser.extra);
   return {
     user,
     pod,
-    impersonated: asked === null || podNameKey in asked.extra || pod === null ? null : asked.username,
+    impersonated: isPodImpersonating ? impersonatedUser.username : null,
     program: /^[^/ ]{0,64}/.exec(agent)?.[0] ?? '',
     verb: responseStatus.code === 201 ? 'create' : verb,
     target,
@@ -126,5 +128,6 @@ function requestOf(event: AuditEvent, history: AuditHistories): PodRequest | nul
 
 function resultOf({ code, message }: AuditEvent['responseStatus']): PodRequest['result'] {
   if (code === 403 && message.includes(fenceRejectionSuffix)) return 'fenced';
-  return code !== null && code < 300 ? 'succeeded' : code === 409 ? 'conflict' : 'failed';
+  if (code === 409) return 'conflict';
+  return code !== null && code < 300 ? 'succeeded' : 'failed';
 }

@@ -18,9 +18,9 @@ import { checkAuditEvent, checkAuditRequest, type AuditEvent, type RawAuditEvent
  * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/
  */
 const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
-/** LIMIT: the keys of `withoutObjects`, because a level may be any text. */
+/** LIMIT: the most keys that `withoutObjects` gets, because the level in a log may be any text. */
 const levelsMax = 32;
-/** LIMIT: a few megabytes. Beyond that, duplicate events count twice. */
+/** LIMIT: the fenced requests that are remembered, in a few megabytes. Beyond that, duplicate events count twice. */
 const fencedMax = 50_000;
 
 /** Counts the lines of audit logs, and what could not be used. The readers of all files share one instance. */
@@ -127,14 +127,14 @@ export class AuditFileReader {
   }
 
   /** Like `eventsIn`, for a line that the caller has already counted. */
-  eventsInLine(text: string, lineNumber: number, complete = true): readonly AuditEvent[] {
+  eventsInLine(text: string, lineNumber: number, { complete } = { complete: true }): readonly AuditEvent[] {
     const events = this.#parse(text);
     if (typeof events === 'string') {
       this.format.foundNothingIn(text);
       this.#addTime(stageTimeIn(text));
-      if (this.#beginsBinaryPart(text)) this.#counts.addDamaged(binaryPart, lineNumber);
+      if (this.#beginsBinaryPart(text)) this.#counts.addDamaged(binaryPartReason, lineNumber);
       else if (complete && hasEventMarks(text) && this.#filter.mayMatch(text))
-        this.#counts.addDamaged(brokenLine(text), lineNumber);
+        this.#counts.addDamaged(brokenLineReason(text), lineNumber);
       this.#counts.skipped[events === 'torn' && !complete ? 'cut' : 'notEvents'] += 1;
       return [];
     }
@@ -145,19 +145,15 @@ export class AuditFileReader {
   }
 
   #eventsInText(text: string, { complete }: { readonly complete: boolean }): readonly AuditEvent[] {
-    if (
-      complete &&
-      hasEventMarks(text) &&
-      !text.includes(fenceRejectionSuffix) &&
-      !this.#filter.mayMatch(text)
-    ) {
+    const isWholeEvent = complete && hasEventMarks(text);
+    if (isWholeEvent && !text.includes(fenceRejectionSuffix) && !this.#filter.mayMatch(text)) {
       this.format.found();
       this.#addTime(stageTimeIn(text));
       return this.#skipLine('other');
     }
     if (text.trim() === '') return [];
     this.#counts.lines += 1;
-    return this.eventsInLine(text, this.#counts.lines, complete);
+    return this.eventsInLine(text, this.#counts.lines, { complete });
   }
 
   #addTime(written: unknown): void {
@@ -220,10 +216,10 @@ function flatMapped<Item, Result>(
   return items.length === 1 && items[0] !== undefined ? map(items[0]) : items.flatMap(map);
 }
 
-const binaryPart =
+const binaryPartReason =
   'the log goes on as binary data; if a compressed or UTF-16 file was appended, give it by itself, or else remove those lines';
 
-function brokenLine(text: string): string {
+function brokenLineReason(text: string): string {
   const id = /auditID\W+([\w-]{1,64})/.exec(text)?.[1] ?? '';
   return `the JSON is cut off or was changed (audit ID \`${id}\`); export it again, or remove that line`;
 }

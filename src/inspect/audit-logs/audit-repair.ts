@@ -27,7 +27,7 @@ type Repairs<T> = Partial<Record<keyof T, Repair>>;
  * Builds a repair for the fields of an object. It first parses an object that was stored as a JSON string, and copies it only if a field
  * changes, because few events need repair.
  */
-function fields<T>(repairs: Repairs<T>): Repair {
+function repairFields<T>(repairs: Repairs<T>): Repair {
   const entries = Object.entries(repairs as Record<string, Repair>).map(([key, repair]) => ({ key, repair }));
   return (given) => {
     const value = typeof given === 'string' ? parseJson(given) : given;
@@ -42,26 +42,27 @@ function fields<T>(repairs: Repairs<T>): Repair {
   };
 }
 
-const each =
+const repairItems =
   (repair: Repair): Repair =>
   (value) =>
     Array.isArray(value) && value.some((item) => repair(item) !== item) ? value.map(repair) : value;
 
-const number: Repair = (value) => parseLooseNumber(value) ?? value;
-const text: Repair = (value) => (typeof value === 'number' || value === true ? String(value) : value);
-const list: Repair = (value) => (typeof value === 'string' ? [value] : value);
+const toNumber: Repair = (value) => parseLooseNumber(value) ?? value;
+const toText: Repair = (value) => (typeof value === 'number' || value === true ? String(value) : value);
+const toList: Repair = (value) => (typeof value === 'string' ? [value] : value);
+// Times that already look like `2026-03-01T12:00:00.000000Z` (27 characters) or `2026-03-01T12:00:00Z` (20) are not parsed again.
 const hasLength = (time: unknown, length: number): boolean =>
   typeof time === 'string' && time.length === length && time[10] === 'T' && time.endsWith('Z');
-const microTime: Repair = (value) =>
+const toMicroTime: Repair = (value) =>
   hasLength(value, 27) && String(value)[19] === '.' ? value : (parseLooseTimestamp(value)?.text ?? value);
-const secondTime: Repair = (value) =>
+const toSecondTime: Repair = (value) =>
   hasLength(value, 20) ? value : (parseLooseTimestamp(value)?.text.replace(/\.\d+/, '') ?? value);
 
 /**
  * Restores keys such as `k8s_io/name`, whose dots were replaced for Elasticsearch. That is safe because the prefix is a DNS name, which has
  * no underscores.
  */
-const prefixedKeys =
+const repairPrefixedKeys =
   (repair: Repair): Repair =>
   (given) => {
     const value = typeof given === 'string' ? parseJson(given) : given;
@@ -73,41 +74,41 @@ const prefixedKeys =
   };
 
 const objectFields: Repairs<LockObjectFields> = {
-  metadata: fields<MetadataFields>({
-    name: text,
-    namespace: text,
-    resourceVersion: text,
-    creationTimestamp: secondTime,
-    deletionTimestamp: secondTime,
-    annotations: prefixedKeys(text),
-    managedFields: each(fields<ManagedFieldsEntry>({ time: secondTime })),
+  metadata: repairFields<MetadataFields>({
+    name: toText,
+    namespace: toText,
+    resourceVersion: toText,
+    creationTimestamp: toSecondTime,
+    deletionTimestamp: toSecondTime,
+    annotations: repairPrefixedKeys(toText),
+    managedFields: repairItems(repairFields<ManagedFieldsEntry>({ time: toSecondTime })),
   }),
-  spec: fields<ElectionRecordFields>({
-    holderIdentity: text,
-    leaseDurationSeconds: number,
-    leaseTransitions: number,
-    acquireTime: microTime,
-    renewTime: microTime,
+  spec: repairFields<ElectionRecordFields>({
+    holderIdentity: toText,
+    leaseDurationSeconds: toNumber,
+    leaseTransitions: toNumber,
+    acquireTime: toMicroTime,
+    renewTime: toMicroTime,
   }),
 };
-const body = fields<AuditBody>({
+const body = repairFields<AuditBody>({
   ...objectFields,
-  items: each(fields<LockObjectFields>(objectFields)),
+  items: repairItems(repairFields<LockObjectFields>(objectFields)),
 });
-const user = fields<AuditEvent['user']>({ groups: list, extra: prefixedKeys(list) });
+const user = repairFields<AuditEvent['user']>({ groups: toList, extra: repairPrefixedKeys(toList) });
 
 /** Repairs the fields that decide whether a command needs an event. */
-export const repairAuditRequest = fields<AuditEvent>({
+export const repairAuditRequest = repairFields<AuditEvent>({
   user,
   impersonatedUser: user,
-  objectRef: fields<AuditEvent['objectRef']>({ name: text, namespace: text }),
-  responseStatus: fields<AuditEvent['responseStatus']>({ code: number }),
+  objectRef: repairFields<AuditEvent['objectRef']>({ name: toText, namespace: toText }),
+  responseStatus: repairFields<AuditEvent['responseStatus']>({ code: toNumber }),
 }) as (event: RawAuditEvent) => RawAuditEvent;
 
-const withContentRepaired = fields<AuditEvent>({
+const withContentRepaired = repairFields<AuditEvent>({
   requestObject: body,
   responseObject: body,
-  annotations: prefixedKeys(text),
+  annotations: repairPrefixedKeys(toText),
 }) as (event: RawAuditEvent) => RawAuditEvent;
 
 /** The audit levels, from the least detailed to the most. */

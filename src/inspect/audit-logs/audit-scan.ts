@@ -32,7 +32,7 @@ export async function measureDisorder(files: readonly SizedFile[]): Promise<numb
 
 class Disorder {
   reach = 0;
-  /** A ring buffer with the latest timestamp up to each recent event. */
+  /** A ring buffer. For each recent event, it has the latest timestamp among that event and all before it. */
   readonly #latest: string[] = [];
   #count = 0;
 

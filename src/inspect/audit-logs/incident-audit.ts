@@ -5,16 +5,13 @@
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { workloadKey } from '../../features/diagnosis/abandoned.ts';
+import { workloadKey } from '../../diagnosis/evidence/workloads.ts';
 import { workloadKindOfResource } from '../../kube-client/workload-resources.ts';
-import { AuditEvidenceCollector, type AuditedTiming } from '../../features/diagnosis/audited-locks.ts';
-import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import { AuditEvidenceCollector, type AuditedTiming } from './audited-locks.ts';
+import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { auditedKindOf, auditedWritesOf, isDryRun } from './audit-event.ts';
-import { auditedClientOf, AuditHistories, stageLatencyMs } from './audit-history.ts';
-
-/** LIMIT: as many locks as `replay` tracks. */
-const locksMax = 20_000;
+import { auditedClientOf, AuditHistories, locksMax, stageLatencyMs } from './audit-history.ts';
 
 export class IncidentAudit {
   readonly locks: AuditEvidenceCollector;
@@ -60,13 +57,8 @@ export class IncidentAudit {
     const verb = event.verb;
     const { namespace } = event.objectRef;
     const name = event.objectRef.name || asText(event.requestObject?.metadata?.name);
-    if (
-      kind === null ||
-      namespace === '' ||
-      name === '' ||
-      !['get', 'create', 'update', 'patch'].includes(verb)
-    )
-      return;
+    if (kind === null || namespace === '' || name === '') return;
+    if (!['get', 'create', 'update', 'patch'].includes(verb)) return;
     const lock = { kind, namespace, name };
     if (hasRecordInAnnotation(kind) && !this.locks.follows(lock)) return;
     const message = event.responseStatus.message || asText(event.responseObject?.message);

@@ -1,4 +1,4 @@
-/** Tells the candidates of a lock from the people and operators who only move it. Pure. */
+/** Tells a lock's candidates, which want to lead, from *outsiders*: people and operators who only release it or name a holder. Pure. */
 import { guessPodNames } from '../../core/holder/holder-pod.ts';
 import { containsPodName, uuidsIn, workloadOf } from '../../core/holder/pod-names.ts';
 import { isKubectl } from '../../core/holder/running-election.ts';
@@ -18,7 +18,7 @@ export function isServiceAccount(user: string): boolean {
  * Says what a write shows about its user. `holders` are the users that have held the lock. A program counts as an outsider only if those
  * are known, because a node's name in an identity can look like that of another workload's pod.
  *
- * @param hasEveryHolder no election is missing, as in an audit log. lockwarden's own records lose them when a replica is replaced.
+ * @param hasEveryHolder `holders` is complete, as from an audit log. lockwarden's own records lose holders when a replica is replaced.
  */
 export function candidacyOf(
   write: Write,
@@ -27,21 +27,22 @@ export function candidacyOf(
 ): 'candidate' | 'outsider' | 'unknown' {
   const { requester, pod, holder, wouldBeHolder, transition } = write;
   if (requester === '') return 'unknown';
-  if (holders.includes(requester) || areSiblings(pod, holder)) return 'candidate';
+  if (holders.includes(requester) || areOfOneWorkload(pod, holder)) return 'candidate';
   if (containsPodName(wouldBeHolder ?? '', pod ?? '')) return 'candidate';
-  const isStranger = hasEveryHolder && isMadeUp(write) && !areSiblings(wouldBeHolder, holder);
+  const isStranger = hasEveryHolder && mayBeMadeUpByPerson(write) && !areOfOneWorkload(wouldBeHolder, holder);
   if (isRemoteProgram(write) && !isStranger) return 'unknown';
   const isProgram = isServiceAccount(requester);
   const setsHolder = ['create-held', 'acquire', 'takeover'].includes(transition);
   if (!isProgram && !setsHolder) return 'outsider';
-  const areInPods = holders.some(isServiceAccount);
-  if (!setsHolder || areSiblings(wouldBeHolder, holder)) return areInPods ? 'outsider' : 'unknown';
-  return isMadeUp(write) && (areInPods || holders.length === 0) ? 'outsider' : 'unknown';
+  const areHoldersInPods = holders.some(isServiceAccount);
+  if (!setsHolder || areOfOneWorkload(wouldBeHolder, holder))
+    return areHoldersInPods ? 'outsider' : 'unknown';
+  return mayBeMadeUpByPerson(write) && (areHoldersInPods || holders.length === 0) ? 'outsider' : 'unknown';
 }
 
 /**
  * Whether the writer has no pod here, and is not kubectl. It may be a candidate in another cluster or on a machine, under any identity,
- * even the name of a pod here. Deletions and records up to version 0.7.0 have no field manager, so there only a ServiceAccount counts.
+ * even the name of a pod here. Deletions and some stored records have no field manager, so there only a ServiceAccount counts.
  */
 function isRemoteProgram({ requester, pod, fieldManager, wouldBeHolder }: HolderWrite): boolean {
   if (pod !== null) return false;
@@ -59,17 +60,17 @@ export function mayNameAnother(write: HolderWrite): boolean {
 export function isAppointment(write: HolderWrite, pods: readonly string[]): boolean {
   const { pod, wouldBeHolder } = write;
   if (!mayNameAnother(write)) return false;
-  const others = pods.filter((each) => each !== pod && !areSiblings(each, pod));
-  return others.some((each) => areSiblings(each, wouldBeHolder) || isMadeUp(write));
+  const others = pods.filter((each) => each !== pod && !areOfOneWorkload(each, pod));
+  return others.some((each) => areOfOneWorkload(each, wouldBeHolder) || mayBeMadeUpByPerson(write));
 }
 
 /** Whether a person may have made up an identity that is new to a lock. People are no ServiceAccounts, and do not make up UUIDs. */
-function isMadeUp({ requester, wouldBeHolder }: HolderWrite): boolean {
+function mayBeMadeUpByPerson({ requester, wouldBeHolder }: HolderWrite): boolean {
   return !isServiceAccount(requester) && uuidsIn(wouldBeHolder ?? '').length === 0;
 }
 
 /** Whether both texts name pods of one workload. */
-function areSiblings(...identities: readonly [string | null, string | null]): boolean {
+function areOfOneWorkload(...identities: readonly [string | null, string | null]): boolean {
   const [a, b] = identities.map((each) => workloadOf(guessPodNames(each ?? '')[0] ?? '')?.name);
   return a !== undefined && a === b;
 }

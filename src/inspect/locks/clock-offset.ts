@@ -1,7 +1,7 @@
 /**
  * Estimates a holder's *offset*: its clock minus the API server's, in milliseconds. The holder reads its clock for `renewTime` shortly
  * before the API server dates the write in managedFields (in whole seconds) or in the audit log. So one renewal bounds the offset to about
- * a second, and several narrow it further.
+ * a second, and several narrow it further. That assumes a prompt write: a slow one makes the clock look behind.
  */
 import type { ClientWrittenTime } from '../../core/lock.ts';
 import { enclosingInterval, intersect, type Interval } from '../../core/time/time.ts';
@@ -24,13 +24,19 @@ export class ClockOffsetEstimator {
   #known: Interval | null = null;
   /** A sample that contradicts the earlier ones. The next renewal shows whether a request was slow or the clock was set. */
   #outlier: Interval | null = null;
+  #lastWrittenMs = -Infinity;
+  #ceilingMs = Infinity;
 
-  renewed(holder: string, sample: Interval): void {
+  /** Adds a renewal. `writtenMs` is the earliest time at which `sample` assumes that the holder read its clock. */
+  renewed(holder: string, sample: Interval, writtenMs: number): void {
     if (holder !== this.#holder) {
       this.#holder = holder;
       this.#known = null;
       this.#outlier = null;
+      this.#lastWrittenMs = -Infinity;
+      this.#ceilingMs = Infinity;
     }
+    this.#lowerCeiling(sample, writtenMs);
     const agreed = this.#known === null ? sample : intersect(this.#known, sample);
     const confirmed = this.#outlier === null ? null : intersect(this.#outlier, sample);
     this.#known = agreed ?? confirmed ?? this.#known;
@@ -41,5 +47,18 @@ export class ClockOffsetEstimator {
   bounds(): Interval | null {
     if (this.#known === null) return null;
     return this.#outlier === null ? this.#known : enclosingInterval(this.#known, this.#outlier);
+  }
+
+  /** The most that the offset can be, however slow the writes were. Infinity before the second renewal. */
+  get ceilingMs(): number {
+    return this.#ceilingMs;
+  }
+
+  /** Updates `ceilingMs`. A holder sends one renewal at a time, so it read its clock no earlier than its previous renewal was written. */
+  #lowerCeiling(sample: Interval, writtenMs: number): void {
+    const ceilingMs = sample.max + (writtenMs - this.#lastWrittenMs);
+    const wasSetForward = sample.min > this.#ceilingMs;
+    this.#ceilingMs = wasSetForward ? ceilingMs : Math.min(this.#ceilingMs, ceilingMs);
+    this.#lastWrittenMs = writtenMs;
   }
 }

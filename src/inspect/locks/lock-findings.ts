@@ -1,12 +1,13 @@
-/** Builds a lock's findings, each with its advice. Pure. */
-import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
-import { twoWorkloadsAdvice } from '../../features/diagnosis/rivals.ts';
-import { nearMissAdvice } from '../../features/diagnosis/near-miss.ts';
-import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
+/** Builds a lock's *findings*: the problems that commands such as `locks` and `preflight` report, each with its advice. Pure. */
+import { mayBeElectionLock } from '../../diagnosis/evidence/elections.ts';
+import { twoWorkloadsAdvice } from '../../diagnosis/candidates/rivals.ts';
+import { nearMissAdvice } from '../../diagnosis/warnings/near-miss.ts';
+import { sharedIdentityRemedy } from '../../diagnosis/warnings/shared-identity.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { findingCodes, type FindingCode, type LockFinding } from './finding-codes.ts';
 import type { LockHistory } from './lock-history.ts';
 
-const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
+const remedies = (): Readonly<Partial<Record<FindingCode, string>>> => ({
   'no-candidate':
     'Restart a pod only if it should lead. Make the program exit, or stand again, when it stops leading.',
   'no-election': 'Turn the election on again.',
@@ -14,13 +15,16 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   'two-locks':
     'Finish or undo the rollout, so that only one revision runs. To rename a lock, stop all old pods before the new ones start.',
   'two-workloads': twoWorkloadsAdvice,
-  'needs-policy': 'Give this policy to `kubectl apply -f -`.',
+  'needs-policy': `Give this policy to ${inlineStep`kubectl apply -f -`}.`,
   'stuck-rollout': 'If a readiness, liveness or startup probe waits for leadership, make it pass without.',
   'near-miss': nearMissAdvice,
   webhook: 'Exclude locks from that webhook’s rules.',
-};
+});
 
-/** The risks to a lock's election: `hazards` from other objects, and what its renewals show at `atMs`, by default of any age. */
+/**
+ * The risks to a lock's election: those that other objects of the cluster show (`hazards`), and those that its renewals show. Of the
+ * latter, only those that are still recent at `atMs` count, or all if no time is given.
+ */
 export function electionRiskFindings(
   { lock, renewals, record }: LockHistory,
   ownNamespace: string,
@@ -38,7 +42,7 @@ export function electionRiskFindings(
 }
 
 /** Whether a finding guesses that nobody tries to take the lock, which a rejected candidate disproves. */
-export function claimsNobodyStands(code: FindingCode): boolean {
+export function claimsNoCandidate(code: FindingCode): boolean {
   return code === 'no-candidate' || code === 'no-election' || code === 'abandoned';
 }
 
@@ -49,7 +53,7 @@ export function findingsOf(
 ): readonly LockFinding[] {
   return findingCodes.flatMap((code) => {
     const message = messages[code] ?? others.find((each) => each.code === code)?.message;
-    const remedy = remedies[code];
+    const remedy = remedies()[code];
     return message === undefined ? [] : { code, message, ...(remedy !== undefined && { remedy }) };
   });
 }

@@ -15,10 +15,10 @@ import { lastRenewalStamp, lockRecordOf, stampOfWrite } from '../../core/time/st
 import { holderPodOf } from '../../core/memory/stored.ts';
 import { oneSecondIntervalFrom, type Interval, type MonotonicMs } from '../../core/time/time.ts';
 import type { LockEntry } from '../../webhook/judge/lock-table.ts';
-import { watchedWriteOf } from '../../features/history/watched-write.ts';
-import { classifyManager, type LockWriteEvent } from '../../features/history/event.ts';
-import { latestTerm, nextHistory, emptyHistory, leadingTerms } from '../../features/history/history.ts';
-import type { LeadershipTerm } from '../../features/history/term.ts';
+import { watchedWriteOf } from '../../history/watched-write.ts';
+import { classifyManager, type LockWriteEvent } from '../../history/event.ts';
+import { latestTerm, nextHistory, emptyHistory, leadingTerms } from '../../history/history.ts';
+import type { LeadershipTerm } from '../../history/term.ts';
 import { detectClient, type ElectionClient, type ClientEvidence } from './client-form.ts';
 import { ClockOffsetEstimator, clockOffsetOf } from './clock-offset.ts';
 import { RenewalStatistics } from './lock-renewals.ts';
@@ -26,7 +26,7 @@ import { LockWriters } from './lock-writers.ts';
 import type { OnTimeRenewal } from './routine.ts';
 import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
 import { ViolationCounts } from './verdicts.ts';
-import { isLostToOther } from '../../features/history/change.ts';
+import { isLostToOther } from '../../history/change.ts';
 
 /** LIMIT: a program's replicas share one user agent, and few programs share a lock. */
 const agentsMax = 8;
@@ -36,7 +36,7 @@ const agentsMax = 8;
  */
 const renewTimesMin = 3;
 /** LIMIT: more than enough to detect flapping. */
-const changesMax = 64;
+const lossesMax = 64;
 /** LIMIT: the assumed time from a client's reading of its clock to the arrival of its request. On a healthy network it is far less. */
 const latencyMs = 1_000;
 
@@ -51,9 +51,9 @@ export class LockHistory {
   /** The lock's last known state. Null if the lock was deleted, or its last write was missed. */
   last: KnownLockState | null = null;
   /** The last renewal, if it came on time and broke no rule. Further such renewals by the same client skip the rules. */
-  routine: OnTimeRenewal | null = null;
+  lastOnTimeRenewal: OnTimeRenewal | null = null;
   /** The last on-time renewal, if `entry` already knows its pod. The next one then only updates the time. */
-  settled: OnTimeRenewal | null = null;
+  lastRenewalOfKnownPod: OnTimeRenewal | null = null;
   /** The lock as last seen with a holder. Reports take the client library and the lease duration from it, even if the lock is free. */
   lastHeld: Pick<ClientEvidence, 'object' | 'record'> | null = null;
   writes = 0;
@@ -69,11 +69,11 @@ export class LockHistory {
    * The holder's last write came from a watch or an audit log, not from a list. Only then is the time until its next write a renewal
    * interval.
    */
-  #isFollowed = false;
+  #sawLastWrite = false;
   #renewTimes = 0;
   #onlyMilliseconds = true;
 
-  constructor(entry: LockEntry, hasTerms: boolean) {
+  constructor(entry: LockEntry, { hasTerms }: { readonly hasTerms: boolean }) {
     this.entry = entry;
     this.#terms = hasTerms ? emptyHistory : null;
   }
@@ -101,8 +101,11 @@ export class LockHistory {
     if (state.version !== null && state.version === this.last?.state.version) return;
     this.missedWrite();
     this.last = listed;
-    this.#follow(request === null ? watchedEvent(before, after, at) : requestEvent(state, request, at), at);
-    this.#isFollowed = false;
+    this.#addToTerms(
+      request === null ? watchedEvent(before, after, at) : requestEvent(state, request, at),
+      at,
+    );
+    this.#sawLastWrite = false;
     this.#recordHolder(listed, state.stamps.entries.find(({ ownsHolder }) => ownsHolder)?.manager ?? '');
   }
 
@@ -124,7 +127,7 @@ export class LockHistory {
     if (this.#terms === null) return;
     const event =
       request === null ? watchedEvent(before, after, at) : requestEvent(state, request, arrivedAt);
-    const term = this.#follow(event, at);
+    const term = this.#addToTerms(event, at);
     const stamp = stampOfWrite(previous, state);
     const agent = request?.agent ?? '';
     const writer = agent || (stamp?.manager ?? '');
@@ -145,14 +148,14 @@ export class LockHistory {
     this.entry.apply({ kind: 'gone', state, at, serverNow });
     this.last = null;
     const atMs = serverNow?.max ?? at;
-    this.#follow({ did: 'deleted', record: null, atMs, isNext: true, client: null, pod: null }, at);
+    this.#addToTerms({ did: 'deleted', record: null, atMs, isNext: true, client: null, pod: null }, at);
   }
 
   /** Records a write whose content is not shown, after which the lock's state is unknown. */
   missedWrite(): void {
     if (this.last !== null) this.unseen += 1;
     this.last = null;
-    this.#isFollowed = false;
+    this.#sawLastWrite = false;
     this.renewals.restart();
   }
 
@@ -172,12 +175,11 @@ export class LockHistory {
     if (watched !== null || last === null || record?.holder == null) return watched;
     if (last.state.stamps.entries.some((each) => each.ownsRenewTime && isKubectl(each.manager))) return null;
     const stamp = lastRenewalStamp(last.state);
-    return stamp === null
-      ? null
-      : record.renewTime && clockOffsetOf(record.renewTime, oneSecondIntervalFrom(stamp));
+    if (stamp === null || record.renewTime === null) return null;
+    return clockOffsetOf(record.renewTime, oneSecondIntervalFrom(stamp));
   }
 
-  /** The holder's pod, which is known only from the shared facts. */
+  /** The holder's pod, which is known only from the facts that replicas share in ConfigMaps. */
   holderPod(): PodRef | null {
     const { stored, known } = this.memory;
     return stored && holderPodOf(stored, known.holderPodFacts);
@@ -187,19 +189,19 @@ export class LockHistory {
    * Adds a write to the history of terms, and returns the term that it has begun or renewed. Null for a release, and for an edit such as a
    * new label.
    */
-  #follow(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
+  #addToTerms(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
     if (event === null || this.#terms === null) return null;
     const earlier = latestTerm(this.#terms);
-    this.#terms = nextHistory(this.#terms, this.#isFollowed ? event : { ...event, isNext: false });
+    this.#terms = nextHistory(this.#terms, this.#sawLastWrite ? event : { ...event, isNext: false });
     const term = leadingTerms(this.#terms).find(
       (each) => each.record === event.record && each.release === null,
     );
     if (term === undefined) return null;
-    this.#isFollowed = true;
+    this.#sawLastWrite = true;
     for (const change of this.#terms.changes) if (change.how === 'shared') this.renewals.shared(change, at);
     if (earlier !== null && earlier.record?.holder !== term.record?.holder) this.holderChanges += 1;
     for (const { from } of this.#terms.changes.filter(isLostToOther))
-      this.losses = [...this.losses, { at, holder: from.record?.holder ?? '' }].slice(-changesMax);
+      this.losses = [...this.losses, { at, holder: from.record?.holder ?? '' }].slice(-lossesMax);
     return term;
   }
 
@@ -215,7 +217,7 @@ export class LockHistory {
     this.#renewTimes += 1;
     this.#onlyMilliseconds &&= /\.\d{3}(000)?Z$/.test(renewTime.raw);
     const sample = clockOffsetOf(renewTime, readAt);
-    if (sample !== null) this.offset.renewed(holder, sample);
+    if (sample !== null) this.offset.renewed(holder, sample, readAt.min);
   }
 }
 

@@ -3,8 +3,8 @@
  * use does not grow with the number of renewals.
  */
 import type { LockState } from '../../core/lock.ts';
-import type { TermChange } from '../../features/history/change.ts';
-import { medianRenewalIntervalMs, type LeadershipTerm } from '../../features/history/term.ts';
+import type { TermChange } from '../../history/change.ts';
+import { medianRenewalIntervalMs, type LeadershipTerm } from '../../history/term.ts';
 import {
   describeNearMiss,
   measureRenewalGap,
@@ -12,12 +12,12 @@ import {
   tookMostOfLease,
   usualGapSamplesMin,
   type RenewalGap,
-} from '../../features/diagnosis/near-miss.ts';
+} from '../../diagnosis/warnings/near-miss.ts';
 import {
   SharedIdentityDetector,
   provenSharing,
   sharingAgeMaxMs,
-} from '../../features/diagnosis/shared-identity.ts';
+} from '../../diagnosis/warnings/shared-identity.ts';
 import type { LockFinding } from './finding-codes.ts';
 
 /** LIMIT: a near miss is reported for as long as Kubernetes keeps the Event about it. */
@@ -29,14 +29,14 @@ export class RenewalStatistics {
   longestMs: number | null = null;
   #found: readonly { readonly finding: LockFinding; readonly untilMs: number }[] = [];
   /** The term that gives the usual interval. A new one replaces it only after a few renewals, because its first may come immediately. */
-  #paced: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
+  #steadyTerm: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
   /** An interval that used up most of the lease. It is reported only if later renewals show that it is unusual. */
-  #suspect: RenewalGap | null = null;
+  #longGap: RenewalGap | null = null;
   #lastAtMs: number | null = null;
   #sharing = new SharedIdentityDetector();
 
   get everyMs(): number | null {
-    return medianRenewalIntervalMs(this.#paced);
+    return medianRenewalIntervalMs(this.#steadyTerm);
   }
 
   findingsAt(atMs: number): readonly LockFinding[] {
@@ -45,7 +45,7 @@ export class RenewalStatistics {
 
   /** Starts measuring afresh, because the holder has changed at `atMs`, or renewals were missed. */
   restart(atMs: number | null = null): void {
-    this.#suspect = null;
+    this.#longGap = null;
     this.#lastAtMs = atMs;
     this.#sharing = new SharedIdentityDetector();
   }
@@ -54,7 +54,8 @@ export class RenewalStatistics {
     const { gapsMs, client } = term;
     this.count += 1;
     if (gapsMs.length > 0) this.longestMs = Math.max(this.longestMs ?? 0, ...gapsMs);
-    if (gapsMs.length >= Math.min(this.#paced.gapsMs.length, usualGapSamplesMin)) this.#paced = term;
+    if (gapsMs.length >= Math.min(this.#steadyTerm.gapsMs.length, usualGapSamplesMin))
+      this.#steadyTerm = term;
     const gap = measureRenewalGap(before, after, this.#lastAtMs === null ? null : atMs - this.#lastAtMs);
     this.#lastAtMs = atMs;
     if (gap !== null) this.#addGap(gap, term, atMs);
@@ -78,11 +79,11 @@ export class RenewalStatistics {
   }
 
   #addGap(gap: RenewalGap, term: LeadershipTerm, atMs: number): void {
-    if (tookMostOfLease(gap) && gap.gapMs > (this.#suspect?.gapMs ?? 0)) this.#suspect = gap;
-    if (this.#suspect === null || term.gapsMs.length <= usualGapSamplesMin) return;
+    if (tookMostOfLease(gap) && gap.gapMs > (this.#longGap?.gapMs ?? 0)) this.#longGap = gap;
+    if (this.#longGap === null || term.gapsMs.length <= usualGapSamplesMin) return;
     const usualMs = medianRenewalIntervalMs(term) ?? Infinity;
-    if (isUnusualGap(this.#suspect, usualMs))
-      this.#note('near-miss', describeNearMiss(this.#suspect, usualMs), atMs);
-    this.#suspect = null;
+    if (isUnusualGap(this.#longGap, usualMs))
+      this.#note('near-miss', describeNearMiss(this.#longGap, usualMs), atMs);
+    this.#longGap = null;
   }
 }

@@ -18,7 +18,7 @@ export class LockHistoryStore extends LockTable<LockHistory> {
   readonly #hasTerms: boolean;
 
   /** Without `hasTerms`, no terms and renewal statistics are tracked, which saves `replay` time. */
-  constructor(locksMax = locksMaxDefault, hasTerms = true) {
+  constructor(locksMax = locksMaxDefault, { hasTerms } = { hasTerms: true }) {
     super(locksMax);
     this.#hasTerms = hasTerms;
   }
@@ -43,9 +43,11 @@ export class LockHistoryStore extends LockTable<LockHistory> {
 
   /** Marks as deleted the locks that a complete list did not contain. */
   listed(kind: LockKind, at: MonotonicMs): void {
-    for (const { lock, last } of this.all())
-      if (lock.kind === kind && !this.#found.delete(describeLock(lock)) && last !== null)
-        this.vanished(lock, at);
+    for (const { lock, last } of this.all()) {
+      if (lock.kind !== kind) continue;
+      const wasListed = this.#found.delete(describeLock(lock));
+      if (!wasListed && last !== null) this.vanished(lock, at);
+    }
   }
 
   keepOnly(isWanted: (lock: LockRef) => boolean): void {
@@ -86,10 +88,10 @@ export class LockHistoryStore extends LockTable<LockHistory> {
   /** Gets or creates a lock's history, and may evict the least recently used. */
   open(lock: LockRef): LockHistory {
     const entry = this.touch(lock);
-    const quietest = this.surplus();
-    if (quietest !== undefined) this.forget(quietest.lock);
-    if (quietest?.notes?.last != null) this.evictions += 1;
-    return (entry.notes ??= new LockHistory(entry, this.#hasTerms));
+    const evicted = this.surplus();
+    if (evicted !== undefined) this.forget(evicted.lock);
+    if (evicted?.notes?.last != null) this.evictions += 1;
+    return (entry.notes ??= new LockHistory(entry, { hasTerms: this.#hasTerms }));
   }
 }
 

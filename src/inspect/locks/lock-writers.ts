@@ -1,15 +1,15 @@
-/** Collects from one lock's past writes what a proposal needs: who held the lock, and which writes would have been rejected. */
+/** Collects from one lock's past writes what is needed to propose a policy: who held the lock, and which writes would be rejected. */
 import type { Decision } from '../../core/decision.ts';
 import { isKubectl } from '../../core/holder/running-election.ts';
 import type { LockWrite } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
-import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
+import { isSecondPodViolation } from '../../diagnosis/warnings/shared-identity.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { isAppointment, type HolderWrite } from './candidacy.ts';
 import type { RejectedWrite } from './proposal.ts';
 
-/** LIMIT: the latest of each are kept. A lock has far fewer users than that. */
+/** LIMIT: this many of the latest holders, and of the latest rejected writes, are kept. A lock has far fewer users than that. */
 const keptMax = 64;
 
 export class LockWriters {
@@ -46,11 +46,8 @@ export class LockWriters {
   /** Notes a write that would have been rejected. Of a writer's repeats, it keeps the one that came earliest in its lease. */
   addViolation(record: RejectionRecord, { violations }: Decision): void {
     const denied = violations.filter(({ enforcement }) => enforcement === 'Deny');
-    if (
-      denied.length === 0 ||
-      violations.some((each) => isSecondPodViolation({ ...each, rule: each.clause }))
-    )
-      return;
+    if (denied.length === 0) return;
+    if (violations.some((each) => isSecondPodViolation({ ...each, rule: each.clause }))) return;
     const reasons = denied.map(({ reason }) => reason);
     const key = JSON.stringify([record.requester, record.pod, reasons]);
     if ((record.remainingMaxMs ?? 0) >= (this.#rejected.get(key)?.remainingMaxMs ?? 0))

@@ -1,5 +1,5 @@
 /**
- * Decides which settings a command may propose for the rejected writes to one lock. Pure.
+ * Decides which settings a command may propose, as a policy that lets the rejected writes to one lock pass. Pure.
  *
  * INVARIANT: a proposal never exempts a user that may be a candidate, and never relaxes a rule against theft for an unknown writer. All
  * candidates usually share one user, so the lock would have no protection left. The exceptions are a takeover that is early by design, and
@@ -11,9 +11,11 @@ import type { LockRef } from '../../core/lock.ts';
 import { hasTrait, type ViolationReason } from '../../core/reasons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
 import { requirements } from '../../policy/values.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import { joinWords } from '../../text/print/words.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { candidacyOf, isServiceAccount, type Write } from './candidacy.ts';
+import { sortedUnion } from '../../features/stand-in/scope.ts';
 
 export interface RejectedWrite
   extends Write, Partial<Pick<RejectionRecord, 'remainingMaxMs' | 'leaseDurationMs' | 'rule'>> {
@@ -61,6 +63,7 @@ export interface Proposal<W> {
   readonly leftOut: ReadonlyMap<W, Omission>;
 }
 
+/** A setting that lets a write pass: an exempt user, milder rules, or a tolerance. `comment` warns of what it costs. */
 interface Remedy {
   readonly comment: string;
   readonly user?: string;
@@ -90,7 +93,7 @@ export function propose<W extends RejectedWrite>(writes: readonly W[], facts: Lo
   for (const [user, ofUser] of Map.groupBy(writes, ({ requester }) => requester)) {
     const roles = new Set(ofUser.map((write) => candidacyOf(write, facts.holders, facts.hasEveryWrite)));
     if (facts.mayBeCandidates?.includes(user)) roles.add('unknown');
-    const role = roles.has('candidate') ? 'candidate' : roles.has('unknown') ? 'unknown' : 'outsider';
+    const role = (['candidate', 'unknown'] as const).find((each) => roles.has(each)) ?? 'outsider';
     for (const write of ofUser) {
       const remedy = remedyFor(write, role, facts);
       if ('why' in remedy) leftOut.set(write, remedy);
@@ -101,7 +104,7 @@ export function propose<W extends RejectedWrite>(writes: readonly W[], facts: Lo
   const settings = remedies.length === 0 ? null : settingsOf(remedies, facts.kept ?? {});
   for (const write of leftOut.keys())
     if (settings?.exempt?.users?.includes(write.requester)) leftOut.delete(write);
-  return { settings, comments: distinct(remedies.map(({ comment }) => comment)), leftOut };
+  return { settings, comments: [...new Set(remedies.map(({ comment }) => comment))], leftOut };
 }
 
 function remedyFor(
@@ -111,7 +114,7 @@ function remedyFor(
 ): Remedy | Omission {
   const { isEarlyByDesign, isAskedAbout, hasEveryWrite, toleranceMs } = facts;
   const { requester: user, reasons } = write;
-  // A record cuts a long name, and escapes an odd one.
+  // The log cuts a long user name with `…`, and escapes odd characters. A policy with such a name would not match the user.
   if (reasons.length === 0 || /…$|\\u\{/.test(user)) return { why: 'its record cannot be read in full' };
   const isAllowedNow = reasons.includes('PrematureTakeover') && isWithinTolerance(write, toleranceMs);
   if (isAllowedNow && role !== 'outsider' && !isEarlyByDesign) {
@@ -120,21 +123,21 @@ function remedyFor(
       ? { why: whyNotRepeats }
       : remedyFor({ ...write, reasons: others }, role, facts);
   }
-  const grave = reasons.filter((reason) => !hasTrait(reason, 'harmless'));
-  if (grave.length === 0) {
+  const harmful = reasons.filter((reason) => !hasTrait(reason, 'harmless'));
+  if (harmful.length === 0) {
     if (isDeniedAsStale(write, facts)) return { why: whyNotStaleTimes(write) };
     const comment = `Writes that break ${joinWords(reasons)} only get a warning.`;
     return { comment, rules: reasons.map((reason) => ({ reason, enforcement: 'Warn' })) };
   }
-  const toleranceS = isEarlyByDesign
-    ? null
-    : toleranceFor(write, isAskedAbout ? insteadOfExemption : unasked);
-  const isTolerated = hasEveryWrite === true || (isAskedAbout === true && role !== 'outsider');
-  if (toleranceS !== null && isTolerated && user !== '') return { toleranceS, comment: priceOfTolerance };
-  const fields = requirements.filter(({ reason }) => grave.includes(reason)).map(({ path }) => path);
-  if (fields.length === grave.length)
+  const limits = isAskedAbout ? toleranceLimitsIfAsked : toleranceLimits;
+  const toleranceS = isEarlyByDesign ? null : toleranceFor(write, limits);
+  const mayProposeTolerance = hasEveryWrite === true || (isAskedAbout === true && role !== 'outsider');
+  if (toleranceS !== null && mayProposeTolerance && user !== '')
+    return { toleranceS, comment: priceOfTolerance };
+  const fields = requirements.filter(({ reason }) => harmful.includes(reason)).map(({ path }) => path);
+  if (fields.length === harmful.length)
     return {
-      why: `if it is honest, change \`${fields[0]}\` in the policy that \`lockwarden explain\` names`,
+      why: `if it is honest, change \`${fields[0]}\` in the policy that ${inlineStep`lockwarden explain`} names`,
     };
   if (role === 'outsider') {
     const who = isServiceAccount(user) ? 'Every pod of an exempt ServiceAccount' : 'An exempt user';
@@ -143,12 +146,12 @@ function remedyFor(
       comment: `${who} can take the live lock. If it empties or deletes the lock, a standby may lead beside the holder.`,
     };
   }
-  if ((isEarlyByDesign || isAskedAbout) && grave.includes('PrematureTakeover'))
+  if ((isEarlyByDesign || isAskedAbout) && harmful.includes('PrematureTakeover'))
     return user === '' ? auditTakeovers : { user, comment: priceOfExemption };
   const narrower = toleranceS === null ? '' : `; \`tolerance: ${toleranceS}s\` would let it pass`;
   const risk = 'so an exception could let two pods lead';
   if (role === 'unknown') return { why: `it may be a candidate, ${risk}${narrower}` };
-  return { why: `it is a candidate, ${risk}; ${adviceFor(grave)}${narrower}`, isWanted: true };
+  return { why: `it is a candidate, ${risk}; ${adviceFor(harmful)}${narrower}`, isWanted: true };
 }
 
 /** Says why a stale renew time gets no exception. A write under the clause S1 was checked before a policy asked for more. */
@@ -159,7 +162,7 @@ function whyNotStaleTimes({ rule, transition }: RejectedWrite): string {
       : 'a policy rejects every stale renew time';
   // `Delay` may reject a takeover too, even for good, and a record does not say how stale the time was.
   if (transition === 'takeover') return `${why}; correct the clock`;
-  return `${why}; correct the clock, or set \`staleRenewTime: Delay\` in the policy that \`lockwarden explain\` names`;
+  return `${why}; correct the clock, or set \`staleRenewTime: Delay\` in the policy that ${inlineStep`lockwarden explain`} names`;
 }
 
 /** Whether a policy asks for this rejection. A proposal must not undo that. */
@@ -206,16 +209,16 @@ export function generatedPatternOf(
   return prefix !== '' && gone.some((each) => each !== name && each.startsWith(prefix)) ? `${prefix}*` : null;
 }
 
-/** LIMIT: a client that is earlier than this has a bug, not bad luck. Most of the lease stays protected. */
-const unasked = { maxMs: 3_000, shareMax: 0.25 };
-/** LIMIT: the policy API allows no more. A leader that renews in time is still protected. */
-const insteadOfExemption = { maxMs: 10_000, shareMax: 0.5 };
+/** LIMIT: the longest `tolerance` to propose. A client that is earlier has a bug, not bad luck. Most of the lease stays protected. */
+const toleranceLimits = { maxMs: 3_000, shareMax: 0.25 };
+/** LIMIT: the same if the user asks about one write. The policy API allows no more, and a leader that renews in time is still protected. */
+const toleranceLimitsIfAsked = { maxMs: 10_000, shareMax: 0.5 };
 const toleranceStepMs = 500;
 
 /** The `tolerance` in seconds that lets a takeover pass. Null if it would be too long, or if the write broke other rules. */
 function toleranceFor(
   { reasons, remainingMaxMs, leaseDurationMs }: RejectedWrite,
-  { maxMs, shareMax }: typeof unasked,
+  { maxMs, shareMax }: typeof toleranceLimits,
 ): number | null {
   const neededMs = Math.ceil(((remainingMaxMs ?? Infinity) + 1) / toleranceStepMs) * toleranceStepMs;
   const mostMs = Math.min(maxMs, (leaseDurationMs ?? 0) * shareMax);
@@ -226,7 +229,7 @@ function settingsOf(remedies: readonly Remedy[], kept: ExceptionSettings): Excep
   const all = [kept, ...remedies].flatMap((each) => each.rules ?? []);
   const rules = [...new Map(all.map((rule) => [rule.reason, rule])).values()];
   const added = remedies.flatMap(({ user }) => user ?? []);
-  const exempt = { ...kept.exempt, users: distinct([...(kept.exempt?.users ?? []), ...added]).sort() };
+  const exempt = { ...kept.exempt, users: [...sortedUnion([kept.exempt?.users ?? [], added])] };
   const toleranceS = Math.max(...remedies.map((each) => each.toleranceS ?? 0));
   return {
     ...kept,
@@ -234,8 +237,4 @@ function settingsOf(remedies: readonly Remedy[], kept: ExceptionSettings): Excep
     ...(added.length > 0 && { exempt }),
     ...(toleranceS > 0 && { tolerance: `${toleranceS}s` }),
   };
-}
-
-function distinct(items: readonly string[]): string[] {
-  return [...new Set(items)];
 }

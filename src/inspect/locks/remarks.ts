@@ -3,11 +3,13 @@ import { protectedLeaseMaxMs, type LockRecord } from '../../core/lock.ts';
 import { formatSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';
-import { mayBeElection } from '../../features/history/election.ts';
+import { mayBeElection } from '../../history/election.ts';
 import type { LockHistory } from './lock-history.ts';
 
-/** LIMIT: the estimate already allows for a second of uncertainty, and latency cannot explain a further second. */
+/** LIMIT: a smaller offset does no harm, and the clocks of the API servers may differ as much. */
 const clockOffMs = 1_000;
+/** LIMIT: the longest delay of a write, whatever the lease. The longest common renew deadline is OpenShift's 107 s. */
+const writeDelayMaxMs = 120_000;
 
 export function unreadableLockWarning({ last }: LockHistory): string | null {
   if (last?.state.reading.kind !== 'unreadable') return null;
@@ -56,8 +58,17 @@ export function clockSkewWarning(history: LockHistory, hint = ''): string | null
   const { min, max } = history.clockOffset() ?? { min: 0, max: 0 };
   if (min > clockOffMs)
     return `its holder’s clock is ${formatSeconds(min)} or more ahead of the API server’s`;
-  if (max >= -clockOffMs) return null;
+  if (max >= -clockOffMs || maySlowWritesExplain(-max, history)) return null;
   const behind = `its holder’s clock is ${formatSeconds(-max)} or more behind the API server’s`;
   const isWatched = history.offset.bounds() !== null;
   return isWatched ? behind : `${behind}, unless its holder has written something else since${hint}`;
+}
+
+/**
+ * Whether a clock may only seem to be behind because its holder's writes were slow, as on an overloaded node or API server. A client gives
+ * a write up at its renew deadline, which is less than its lease.
+ */
+function maySlowWritesExplain(behindMs: number, { offset, lastHeld }: LockHistory): boolean {
+  const delayMaxMs = Math.min(lastHeld?.record.leaseDurationMs ?? Infinity, writeDelayMaxMs);
+  return behindMs < delayMaxMs && offset.ceilingMs >= -clockOffMs;
 }

@@ -18,7 +18,7 @@ export interface OnTimeRenewal {
 }
 
 /** LIMIT: how far `renewTime` may be from the API server's time: half the skew that causes a warning. */
-const punctualMaxMs = 30_000;
+const skewMaxMs = 30_000;
 
 /** Recognises an on-time renewal in a write that the rules have checked. Null for any other write. */
 export function onTimeRenewalOf(
@@ -28,18 +28,18 @@ export function onTimeRenewalOf(
 ): OnTimeRenewal | null {
   const { violations, question, expiry, effect } = decision;
   if (violations.length > 0 || question !== null || expiry.verdict !== 'live') return null;
-  return effect?.kind === 'asserted' ? punctual(seen, change, effect) : null;
+  return effect?.kind === 'asserted' ? asOnTimeRenewal(seen, change, effect) : null;
 }
 
-/** Recognises a renewal that repeats `routine`: on time, and by the same client. Null if the write must be checked against the rules. */
+/** Recognises a renewal that repeats `previous`: on time, and by the same client. Null if the write must be checked against the rules. */
 export function nextOnTimeRenewal(
-  routine: OnTimeRenewal | null,
+  previous: OnTimeRenewal | null,
   seen: ObservedLockWrite,
   change: LockStateChange,
 ): OnTimeRenewal | null {
-  if (routine === null || routine.state !== change.before?.state) return null;
-  const next = punctual(seen, change, routine.effect);
-  return next !== null && isSameRequester(next.requester, routine.requester) ? next : null;
+  if (previous === null || previous.state !== change.before?.state) return null;
+  const next = asOnTimeRenewal(seen, change, previous.effect);
+  return next !== null && isSameRequester(next.requester, previous.requester) ? next : null;
 }
 
 /** Whether the lock's memory already has the pod that a renewal names, so that the renewal adds nothing but its time. */
@@ -52,7 +52,7 @@ export function isRenewerKnown({ stored, known }: LockMemory, { effect }: OnTime
   );
 }
 
-function punctual(
+function asOnTimeRenewal(
   { shows, request, arrivedAt }: ObservedLockWrite,
   { before, after }: LockStateChange,
   effect: OnTimeRenewal['effect'],
@@ -61,7 +61,7 @@ function punctual(
   const { state } = after;
   if (!isPlainRenewal(before.state, state) || stampOfWrite(before.state, state) === null) return null;
   const { leaseDurationMs, renewTime } = lockRecordOf(state) ?? {};
-  const withinMs = Math.min((leaseDurationMs ?? 0) / 3, punctualMaxMs);
+  const withinMs = Math.min((leaseDurationMs ?? 0) / 3, skewMaxMs);
   const isRecent = (each: LockState): boolean =>
     Math.abs((lockRecordOf(each)?.renewTime?.at ?? Infinity) - arrivedAt) < withinMs &&
     Math.abs((lastRenewalStamp(each) ?? Infinity) - arrivedAt) < withinMs;

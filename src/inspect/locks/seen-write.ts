@@ -71,17 +71,16 @@ export interface LockStateChange {
 
 /** Parses a lock's object. It keeps no data, of which a ConfigMap may hold a mebibyte. */
 export function knownStateOf({ kind }: LockRef, object: JsonObject): KnownLockState {
-  if (kind === 'Lease') return leaseState(object);
+  return kind === 'Lease' ? leaseState(object) : parseState(kind, object);
+}
+
+const leaseState = memoizeLast((object: JsonObject) => parseState('Lease', object));
+
+function parseState(kind: LockRef['kind'], object: JsonObject): KnownLockState {
   const { metadata, spec } = asUnchecked<LockObjectFields>(object);
   const kept = { kind, metadata, ...(!hasRecordInAnnotation(kind) && { spec }) };
   return { object: kept, state: readLock(kind, object), isSent: false };
 }
-
-const leaseState = memoizeLast((object: JsonObject): KnownLockState => {
-  const { metadata, spec } = asUnchecked<LockObjectFields>(object);
-  const kept = { kind: 'Lease', metadata, spec };
-  return { object: kept, state: readLock('Lease', object), isSent: false };
-});
 
 /** Whether a write is older than the known state. Merged logs of several API servers may be out of order. */
 export function isOutOfOrder({ shows, object }: ObservedLockWrite, known: KnownLockState | null): boolean {

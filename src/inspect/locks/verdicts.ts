@@ -3,7 +3,7 @@ import type { SpecClauseId } from '../../core/clauses.ts';
 import type { Decision } from '../../core/decision.ts';
 import { isTimed } from '../../core/time/expiry.ts';
 import { enforcementSeverity, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
-import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
+import { isSecondPodViolation } from '../../diagnosis/warnings/shared-identity.ts';
 
 export interface RuleViolations {
   readonly enforcement: Enforcement;
@@ -52,22 +52,22 @@ export class ViolationCounts {
       );
   }
 
-  /** Counts the violations of one write. A decision with a `question` assumes that the holder's pod was running. */
+  /** Counts the violations of one write. A decision has a `question` if it depends on the holder's pod, which it assumes was running. */
   add(
     { outcome, violations, expiry, question }: Decision,
     writer: string,
     at: string,
     user: string | null,
   ): void {
-    const wanted = violations.find(({ clause: rule, reason }) => isSecondPodViolation({ rule, reason }));
-    if (outcome === 'Deny' && wanted === undefined) this.denied += 1;
-    for (const { enforcement, clause: rule, reason, message } of wanted ? [wanted] : violations) {
+    const ofSecondPod = violations.find(({ clause: rule, reason }) => isSecondPodViolation({ rule, reason }));
+    if (outcome === 'Deny' && ofSecondPod === undefined) this.denied += 1;
+    for (const { enforcement, clause: rule, reason, message } of ofSecondPod ? [ofSecondPod] : violations) {
       const key = `${enforcement} ${rule} ${reason}`;
       const known = this.#offences.get(key);
       const by = known?.by ?? new Map<string, number>();
       if (by.has(writer) || by.size < writersMax) by.set(writer, (by.get(writer) ?? 0) + 1);
       const isConditional = outcome === 'Deny' && enforcement === 'Deny' && question !== null;
-      // By the lease's lowest possible age, so that a suggested `tolerance` covers the worst case.
+      // This uses the lease's lowest possible age, so that a suggested `tolerance` covers the worst case.
       const earlyMs =
         reason === 'PrematureTakeover' && isTimed(expiry) ? expiry.leaseDurationMs - expiry.ageMs.min : null;
       this.#offences.set(key, {

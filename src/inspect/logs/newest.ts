@@ -1,9 +1,10 @@
+/** Keeps the newest distinct entries of lockwarden's log in bounded memory, for logs of any length and order. */
 import { entryKey, type LockLogEntry } from './entry.ts';
+import { withoutDoubleCounts } from './totals.ts';
 
 /** LIMIT: at a few KiB each, and twice as many between trims, this stays below 100 MiB. A cluster logs a few hundred in a night. */
 export const keptEntriesMax = 10_000;
 
-/** Keeps the newest distinct entries in bounded memory, for logs of any length and order. */
 export class NewestLogEntries {
   /** The number of older entries that were dropped. A duplicate among them may count twice. */
   leftOut = 0;
@@ -14,14 +15,14 @@ export class NewestLogEntries {
   add(entry: LockLogEntry): void {
     const key = entryKey(entry);
     if (entry.lastMs < this.#floorMs) this.leftOut += 1;
-    else if (!this.#kept.has(key)) this.#kept.set(key, entry);
+    else if (isBetter(entry, this.#kept.get(key))) this.#kept.set(key, entry);
     if (this.#kept.size >= 2 * keptEntriesMax) this.#trim();
   }
 
-  /** The kept entries, oldest first, by a stable sort. */
+  /** The kept entries, oldest first, by a stable sort. Each write is in only one. */
   entries(): readonly LockLogEntry[] {
     if (this.#kept.size > keptEntriesMax) this.#trim();
-    return [...this.#kept.values()].sort((a, b) => a.atMs - b.atMs);
+    return withoutDoubleCounts([...this.#kept.values()].sort((a, b) => a.atMs - b.atMs));
   }
 
   #trim(): void {
@@ -30,4 +31,10 @@ export class NewestLogEntries {
     this.#floorMs = kept.at(-1)?.[1].lastMs ?? this.#floorMs;
     this.#kept = new Map(kept);
   }
+}
+
+/** Whether an entry should replace its duplicate: a line of a log says more than a total from a saved report or the summary. */
+function isBetter({ total }: LockLogEntry, kept: LockLogEntry | undefined): boolean {
+  if (kept === undefined) return true;
+  return kept.total !== undefined && (total === undefined || total.hasChanges);
 }

@@ -2,8 +2,8 @@
  * Works out which logged writes to one lock were stored. The log has those that lockwarden allowed, but such a write may then lose a race,
  * or be rejected by another webhook. Only later requests, and the losses that the replicas' watches have shown, tell. Pure.
  */
-import type { LockLoss } from '../../features/diagnosis/evidence.ts';
-import { TimeSortedList } from '../../features/diagnosis/timing.ts';
+import type { LockLoss } from '../../diagnosis/evidence/evidence.ts';
+import { TimeSortedList } from '../../diagnosis/evidence/timing.ts';
 import { severalIdentities } from '../../webhook/log/identities.ts';
 import type { LockLogEntry } from './entry.ts';
 import { isReplayed } from './rejections.ts';
@@ -41,7 +41,7 @@ const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'del
 
 /**
  * Works out the outcome of a lock's logged writes, oldest first, with one write for each race. `lastHolder` is the holder after the last
- * entry, if known.
+ * entry: null if the lock was free, and undefined if that is not known.
  */
 export function outcomesOf(
   entries: readonly LockLogEntry[],
@@ -59,8 +59,8 @@ export function outcomesOf(
     const sinceMs = Math.max(first.atMs - concurrentMs, previous?.newHolder === null ? previous.atMs : 0);
     const shown = stored.between(sinceMs, (next?.atMs ?? Infinity) + concurrentMs);
     const nextHolder = next ? next.entry.record.holder : lastHolder;
-    const isFutile = nextHolder === undefined && repeatsFailedTakeover(first, lastAttempt);
-    lastAttempt = outcomeOf(race, isFutile ? first.entry.record.holder : nextHolder, shown);
+    const isRepeatedFailure = nextHolder === undefined && repeatsFailedTakeover(first, lastAttempt);
+    lastAttempt = outcomeOf(race, isRepeatedFailure ? first.entry.record.holder : nextHolder, shown);
     return lastAttempt;
   });
 }
@@ -85,6 +85,7 @@ function outcomeOf(
   shown: readonly StoredHolder[],
 ): LoggedWrite {
   const writeFor = (holder?: string | null) => race.find(({ newHolder }) => newHolder === holder);
+  // The winner is the write whose holder the next request found, or else one whose holder a watch showed, or else one known to be stored.
   const winner =
     writeFor(nextHolder) ??
     shown.map(({ holder }) => writeFor(holder)).find(Boolean) ??
@@ -123,7 +124,8 @@ function writesOf(entries: readonly LockLogEntry[]): readonly LoggedWrite[] {
   const writes = entries.flatMap((entry): LoggedWrite[] => {
     const { kind, atMs, lastMs, record } = entry;
     if (kind === 'change') return [{ atMs, entry, newHolder: record.newHolder }];
-    if (record.holder === severalIdentities) return [];
+    // Without the changes around it, a violation would seem to show the holder for all that time.
+    if (record.holder === severalIdentities || entry.total?.hasChanges === false) return [];
     // A violation that was allowed may have changed the lock. That change may also have a line of its own.
     const isAllowed = (record.enforcement !== 'Deny' || isReplayed(record)) && !record.dryRun;
     if (isAllowed && holderTransitions.includes(record.transition))

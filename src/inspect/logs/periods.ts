@@ -1,4 +1,4 @@
-/** Finds the runs of lockwarden in one log, which may mix pods and have its lines in any order. Pure. */
+/** Finds the *runs* in one log: the times for which it shows a process of lockwarden. It may mix pods, and be in any order. Pure. */
 import { mergePeriods, type CoverageGap as Gap, type TimePeriod } from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { LogLevel } from '../../webhook/log/log-level.ts';
@@ -15,7 +15,6 @@ const sortedWithinMs = 1_000;
 export interface LoggedRun {
   fromMs: number;
   toMs: number;
-  /** The levels of its lines. */
   readonly levels: Set<LogLevel>;
 }
 
@@ -54,8 +53,10 @@ export class LogPeriods {
    */
   get runs(): readonly Readonly<LoggedRun>[] {
     const doubtMs = this.#isUnsorted ? Infinity : sortedWithinMs;
+    const mayJoinTwoRuns = (run: TimePeriod): boolean =>
+      this.#starts.some((ms) => run.fromMs < ms && ms <= run.toMs && run.toMs < ms + doubtMs);
     return this.#runs.flatMap((run) =>
-      this.#starts.some((ms) => run.fromMs < ms && ms <= run.toMs && run.toMs < ms + doubtMs)
+      mayJoinTwoRuns(run)
         ? [run.fromMs, run.toMs].map((ms) => ({ ...run, fromMs: ms, toMs: ms }))
         : splitBetweenReplicas(run),
     );
@@ -82,12 +83,19 @@ export class LogPeriods {
     this.#damage = null;
   }
 
+  /** Notes a time that the log is about, although it covers nothing around it. */
+  addMoment(atMs: number): void {
+    if (this.#runs.length < runsMax)
+      this.#runs.push({ fromMs: atMs, toMs: atMs, levels: new Set(), byReplica: new Map() });
+  }
+
   /** Notes whether the log is unsorted. In a sorted log, a replica's lines never change direction, and its runs do not overlap. */
   #checkOrder(replica: string, atMs: number, run: TimePeriod): void {
     const last = this.#replicas.get(replica) ?? { atMs, order: 0, run };
     const order = Math.sign(atMs - last.atMs) || last.order;
     const overlaps = last.run !== run && last.run.fromMs < run.toMs && run.fromMs < last.run.toMs;
-    this.#isUnsorted ||= overlaps || order * last.order < 0;
+    const hasChangedDirection = order * last.order < 0;
+    this.#isUnsorted ||= overlaps || hasChangedDirection;
     setInLruMap(this.#replicas, replica, { atMs, order, run }, runsMax);
   }
 
@@ -97,12 +105,14 @@ export class LogPeriods {
     // The lines of a replay, and those of the same millisecond, may come in any order.
     if (run && (replica === replayReplicaName || atMs === this.#lastMs) && !isStart && !isStop) return run;
     const isOpen = run !== null && !this.#isRunComplete;
+    // Like `#order`, `step` is 1 if the line is after the run, -1 if it is before it, and 0 if it is within it.
     const step = isOpen ? Number(atMs > run.toMs) - Number(atMs < run.fromMs) : 0;
     const order = isOpen ? this.#order || step : 0;
-    // An earlier start after a single line may be that of another pod.
+    // A start belongs to the run only if its lines are known to come newest first. After a single line, it may be another pod's.
     const fits = isStart ? this.#order < 0 : !isStop || order > 0;
     this.#isRunComplete = (isStart && order < 0) || (isStop && order > 0);
-    if (isOpen && fits && step * order >= 0) {
+    const keepsDirection = step * order >= 0;
+    if (isOpen && fits && keepsDirection) {
       this.#order = order;
       return run;
     }

@@ -1,18 +1,22 @@
 /** Reads the logs of lockwarden's pods through the API server, as `kubectl logs` does. */
 import { text } from 'node:stream/consumers';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeError, KubeError } from '../../kube-client/errors.ts';
+import { isKubeError, KubeError, nullOnKubeError } from '../../kube-client/errors.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { objectPath } from '../../kube-client/paths.ts';
+import { get, type RequestOptions } from '../../kube-client/requests.ts';
 import { pods } from '../../kube-client/resources.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { nullOnKubeError } from '../cluster/read.ts';
+import { savedViolationsIn } from '../../features/summary/saved.ts';
+import { parseSummary, summaryConfigMapRef } from '../../features/summary/summary.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import type { LogCollector } from './collector.ts';
 import type { ReplicaLog } from './coverage.ts';
 import { LogPeriods } from './periods.ts';
 import { parseLogLine, type SignOfLife } from './entry.ts';
-import { repeatWindowMs } from './repeats.ts';
-import type { LogSession, ReplicaRef, ReplicaSource } from './source.ts';
+import { readingStartOf, type LogSession, type ReplicaRef, type ReplicaSource } from './source.ts';
+import { totalsOfSummary } from './totals.ts';
+import type { NamespacedName } from '../../kube-client/login/identity.ts';
 
 interface ReplicaPod extends ReplicaRef {
   readonly namespace: string;
@@ -42,14 +46,11 @@ export const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malfo
 
 /** The source that reads and follows the logs of lockwarden's pods, for `--cluster`. */
 export function podLogSource(session: LogSession, collector: LogCollector): ReplicaSource<ReplicaPod> {
-  const { lockwardenNamespace: namespace, sinceMs } = session.options;
+  const { lockwardenNamespace: namespace, period } = session.options;
 
   function open(pod: ReplicaPod, query: Query, signal: AbortSignal) {
-    // The API server accepts `sinceTime` or `sinceSeconds`, but not both.
-    if (pod.sinceTime) query['sinceTime'] = pod.sinceTime;
-    else if (sinceMs !== null)
-      query['sinceSeconds'] = String(Math.ceil(Math.max(sinceMs, repeatWindowMs) / 1_000));
-    return openLog(session.client, pod, query, signal);
+    const sinceTime = pod.sinceTime ?? readingStartOf(period);
+    return openLog(session.client, pod, sinceTime === null ? query : { ...query, sinceTime }, signal);
   }
 
   /** Reads one log. If its pod is gone or has not started, it warns and returns the error, so that the other logs are still read. */
@@ -60,21 +61,18 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
     lines?: LogPeriods,
   ): Promise<KubeError | null> {
     try {
-      await collector.addLog(
-        await open(pod, query, signal),
-        { isRunning: pod.isRunning && !('previous' in query) },
-        lines,
-      );
+      const chunks = await open(pod, query, signal);
+      await collector.addLog(chunks, { isRunning: pod.isRunning && !('previous' in query) }, lines);
       return null;
     } catch (error) {
-      if (!(error instanceof KubeError) || error.kind === 'forbidden') throw error;
+      if (!(error instanceof KubeError) || error.kind === 'forbidden' || signal.aborted) throw error;
       session.io.onCaveat(`the log of ${pod.name} is left out: ${error.message}`);
       return error;
     }
   }
 
   return {
-    noReplicas: `there is no pod of lockwarden in the namespace \`${namespace}\`: run \`lockwarden status\` to see whether it is installed`,
+    noReplicas: `there is no pod of lockwarden in the namespace \`${namespace}\`: run ${inlineStep`lockwarden status`} to see whether it is installed`,
     attemptsMax: Infinity,
     isTransient: (error) => error instanceof KubeError && !permanentErrors.includes(error.kind),
 
@@ -84,19 +82,28 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
       return replicas;
     },
 
-    async read(replicas, signal) {
-      const reads = replicas.map(async (pod) => {
-        const hasPrevious = pod.hasRestarted && !(await tryRead(pod, { previous: 'true' }, signal));
+    async read(replicas, callersSignal) {
+      const errors = await readTogether(replicas, callersSignal, async (pod, signal) => {
+        const previousError = pod.hasRestarted ? await tryRead(pod, { previous: 'true' }, signal) : null;
+        const hasPrevious = pod.hasRestarted && previousError === null;
         const lines = new LogPeriods();
         const error = await tryRead(pod, {}, signal, lines);
         if (!error || !pod.isRunning)
           collector.cover(await readLogPeriods(session.client, pod, { withPrevious: hasPrevious }, lines));
         return error;
       });
-      const errors = await Promise.all(reads);
+      // The reading fails only if no log could be read.
       if (!errors[0] || errors.includes(null)) return;
-      const advice = 'run `lockwarden status` to see whether its pods work';
+      const advice = `run ${inlineStep`lockwarden status`} to see whether its pods work`;
       throw new KubeError(errors[0].kind, `${errors[0].message}; ${advice}`, { cause: errors[0] });
+    },
+
+    async readSummary(signal) {
+      const configMap = await get(session.client, summaryConfigMapRef(namespace), { signal });
+      const summary = configMap && parseSummary(configMap);
+      if (summary === null) return;
+      const asked = { namespace: session.options.namespace ?? null, sinceMs: period.fromMs };
+      for (const total of totalsOfSummary(savedViolationsIn(summary, asked))) collector.add(total);
     },
 
     async follow(pod, signal, onProgress) {
@@ -112,6 +119,18 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
       }
     },
   };
+}
+
+/** Reads all pods at once. A failure ends the other reads, which would otherwise warn, or add records, after the caller has gone on. */
+function readTogether<Result>(
+  replicas: readonly ReplicaPod[],
+  callersSignal: AbortSignal,
+  read: (pod: ReplicaPod, signal: AbortSignal) => Promise<Result>,
+): Promise<Result[]> {
+  const ended = new AbortController();
+  const signal = AbortSignal.any([callersSignal, ended.signal]);
+  const reads = replicas.map((pod) => read(pod, signal));
+  return Promise.all(reads).finally(() => ended.abort());
 }
 
 export function replicaPodOf({ metadata, spec, status }: Pod, namespace: string): ReplicaPod {
@@ -139,15 +158,18 @@ export function replicaPodOf({ metadata, spec, status }: Pod, namespace: string)
   };
 }
 
-export function podLogApiPath(namespace: string, name: string): string {
-  return objectPath({ ...pods, namespace, name, subresource: 'log' });
+export async function openPodLog(
+  client: KubeClient,
+  pod: NamespacedName,
+  options: RequestOptions,
+): Promise<AsyncIterable<Buffer>> {
+  const path = objectPath({ ...pods, namespace: pod.namespace, name: pod.name, subresource: 'log' });
+  return (await client.stream({ ...options, method: 'GET', path, accept: 'application/json, */*' })).chunks;
 }
 
-async function openLog(client: KubeClient, pod: ReplicaPod, flags: Query, signal?: AbortSignal) {
-  const path = podLogApiPath(pod.namespace, pod.name);
+function openLog(client: KubeClient, pod: ReplicaPod, flags: Query, signal?: AbortSignal) {
   const query = { timestamps: 'true', ...(pod.container !== '' && { container: pod.container }), ...flags };
-  const accept = 'application/json, */*';
-  return (await client.stream({ method: 'GET', path, query, accept, signal, timeoutMs })).chunks;
+  return openPodLog(client, pod, { query, signal, timeoutMs });
 }
 
 /** The periods that a pod's log covers; none if it cannot be read. Call this after reading the log, which may be rotated meanwhile. */

@@ -27,6 +27,8 @@ export interface ReadApiQuery {
   readonly onRecord: (record: JsonObject) => void;
   /** Called if a list says that the replica checks only Leases. */
   readonly onLeasesOnly?: () => void;
+  /** Gets the summary's violations, if a list has them. */
+  readonly onSaved?: (saved: readonly unknown[]) => void;
 }
 
 export class ReadApiError extends LockwardenError {
@@ -66,6 +68,7 @@ export async function listRejections(endpoint: ReadApiEndpoint, query: ReadApiQu
             await get({ limit: pageLength, ...(next !== '' && { continue: next }) }),
           );
           listAt(page, 'items').filter(isObject).forEach(query.onRecord);
+          query.onSaved?.(listAt(page, 'saved'));
           if (listAt(page, 'excludedKinds').length > 0) query.onLeasesOnly?.();
           next = textAt(objectAt(page, 'metadata'), 'continue');
         } while (next !== '');

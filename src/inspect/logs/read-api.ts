@@ -5,24 +5,25 @@ import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { openPortForward } from '../../kube-client/port-forward.ts';
 import { hostAndPortOf } from '../../kube-client/proxy.ts';
-import { create, get } from '../../kube-client/requests.ts';
-import { configMaps, serviceAccountTokens } from '../../kube-client/resources.ts';
+import { get } from '../../kube-client/requests.ts';
+import { configMaps } from '../../kube-client/resources.ts';
 import { connectTcp } from '../../kube-client/tcp.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
-import { enforcementActions } from '../../core/reasons.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts';
 import { caConfigMapName, readApiAudience } from '../../webhook/replica/names.ts';
 import { unreadableFileError } from '../../text/input/files.ts';
+import { inlineStep } from '../../text/print/advice.ts';
 import type { LogCollector } from './collector.ts';
-import { parseLoggedViolation, type LoggedViolation } from './entry.ts';
+import { parseBareViolation, type LoggedViolation } from './entry.ts';
 import { permanentErrors, replicaPodOf } from './pod-logs.ts';
 import * as api from './read-api-client.ts';
 import { repeatKey } from './rejections.ts';
-import { repeatWindowMs } from './repeats.ts';
-import type { LogSession, ReplicaRef, ReplicaSource } from './source.ts';
+import { readingStartOf, type LogSession, type ReplicaRef, type ReplicaSource } from './source.ts';
+import { totalsOfSummary } from './totals.ts';
+import { requestToken } from '../../kube-client/login/identity.ts';
 
 interface Replica extends ReplicaRef, api.ReadApiEndpoint {
   /** When its container started. Null with `--server`. */
@@ -59,6 +60,10 @@ export function readApiSource(session: LogSession, collector: LogCollector): Rep
     if (rejection) collector.add(rejection);
   }
 
+  function onSaved(saved: readonly unknown[]): void {
+    for (const total of totalsOfSummary(saved)) collector.add(total);
+  }
+
   /**
    * Notes that a replica's answer covers all time since it started. With `--server`, neither that time nor the other replicas are known.
    */
@@ -68,11 +73,10 @@ export function readApiSource(session: LogSession, collector: LogCollector): Rep
   }
 
   async function createQuery(signal: AbortSignal): Promise<api.ReadApiQuery> {
-    const startMs =
-      options.sinceMs === null ? null : io.clock.wallMs() - Math.max(options.sinceMs, repeatWindowMs);
+    const since = readingStartOf(options.period);
     const params = {
       ...(namespace !== undefined && { namespace }),
-      ...(startMs !== null && { since: new Date(startMs).toISOString() }),
+      ...(since !== null && { since }),
     };
     return { token: await fetchToken(session), params, signal, onRecord };
   }
@@ -97,12 +101,18 @@ export function readApiSource(session: LogSession, collector: LogCollector): Rep
       const query = await createQuery(signal);
       const lists = replicas.map(async (each) => {
         const onLeasesOnly = () => collector.addStart({ atMs: each.startedMs ?? 0, isLeasesOnly: true });
-        await api.listRejections(each, { ...query, onLeasesOnly });
+        await api.listRejections(each, { ...query, onLeasesOnly, onSaved });
         cover(each);
       });
       const failures = (await Promise.allSettled(lists)).filter((result) => result.status === 'rejected');
       if (failures.length === replicas.length) throw failures[0]?.reason;
       for (const { reason } of failures) io.onCaveat(`left out: ${messageOf(reason)}`);
+    },
+
+    async readSummary(signal) {
+      const replicas = await findReplicas(session, signal);
+      const query = { ...(await createQuery(signal)), onRecord: () => undefined, onSaved };
+      await Promise.allSettled(replicas.map((each) => api.listRejections(each, query)));
     },
 
     async follow(replica, signal, onProgress) {
@@ -120,8 +130,7 @@ export function readApiSource(session: LogSession, collector: LogCollector): Rep
  * invalid. The API reports the total count of each repeated rejection, and sends all records again after a reconnection.
  */
 export function newWritesIn(raw: JsonObject, counts: Map<string, number>): LoggedViolation | null {
-  const enforcement = enforcementActions.find((each) => each === raw['enforcement']);
-  const rejection = enforcement && parseLoggedViolation(raw, enforcement, null);
+  const rejection = parseBareViolation(raw);
   if (!rejection) return null;
   const { record, lastMs } = rejection;
   const key = repeatKey(rejection);
@@ -138,18 +147,22 @@ export function newWritesIn(raw: JsonObject, counts: Map<string, number>): Logge
 async function findReplicas(session: LogSession, signal: AbortSignal): Promise<readonly Replica[]> {
   const { caFile, server, serverName, readPort, lockwardenNamespace: namespace } = session.options;
   const { ca, host } = caFile === undefined ? await readTrust(session) : { ca: await readText(caFile) };
-  const via = (fallback: string) => ({ ca, serverName: serverName ?? host ?? fallback, isRunning: true });
+  const withTrust = (fallback: string) => ({
+    ca,
+    serverName: serverName ?? host ?? fallback,
+    isRunning: true,
+  });
   if (server !== undefined) {
     const url = parseServer(server);
     const given = hostAndPortOf(url);
     const transport = (stop: AbortSignal) => connectTcp(given.host, Number(given.port), stop);
-    return [{ id: url.host, name: url.host, startedMs: null, ...via(given.host), transport }];
+    return [{ id: url.host, name: url.host, startedMs: null, ...withTrust(given.host), transport }];
   }
   return (await session.replicaPods(signal)).filter(isReady).map((pod) => {
     const replica = replicaPodOf(pod, namespace);
     const target = { namespace, pod: replica.name, port: readPortOf(pod, readPort) };
     const transport = () => openPortForward(session.config, target);
-    return { ...replica, ...via(`lockwarden.${namespace}.svc`), transport };
+    return { ...replica, ...withTrust(`lockwarden.${namespace}.svc`), transport };
   });
 }
 
@@ -159,10 +172,8 @@ async function fetchToken(session: LogSession): Promise<string> {
   if (tokenFile !== undefined) return (await readText(tokenFile)).trim();
   const [name = '', given] = serviceAccount.split('/').toReversed();
   const namespace = parseNamespace(given ?? asked ?? contextNamespace(session.config));
-  const spec = { audiences: [readApiAudience], expirationSeconds };
-  const request = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec };
-  const { status } = await create(session.client, { ...serviceAccountTokens, namespace, name }, request);
-  return status?.token ?? '';
+  const options = { pod: null, expirationSeconds, audiences: [readApiAudience] };
+  return requestToken(session.client, { namespace, name }, options);
 }
 
 /** The CA and the host name that a replica's certificate must have. */
@@ -171,7 +182,7 @@ interface Trust {
   readonly host?: string | undefined;
 }
 
-/** Reads the webhook configuration, or else the leader's copy. Teams may not read the first, because it has the key. */
+/** Reads the CA from the webhook configuration, or else from a ConfigMap. Teams may not read the first, which has a secret path. */
 async function readTrust(session: LogSession): Promise<Trust> {
   const registered = await readRegistration(session).catch(nullOnErrorKind('forbidden'));
   return registered ?? (await readPublishedTrust(session));
@@ -194,7 +205,7 @@ function rethrowWithCaFile(error: unknown): never {
 async function readRegistration({ client }: LogSession): Promise<Trust> {
   const configuration = await get(client, webhookConfigurationPlace);
   if (!configuration) {
-    const advice = 'run `lockwarden status` to see whether it is installed';
+    const advice = `run ${inlineStep`lockwarden status`} to see whether it is installed`;
     throw new LockwardenError('StorageFailed', `lockwarden is not registered in this cluster: ${advice}`);
   }
   const { caBundle, service, url = '' } = configuration.webhooks?.[0]?.clientConfig ?? {};

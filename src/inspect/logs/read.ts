@@ -18,6 +18,7 @@ import {
   type ReplicaRef,
   type ReplicaSource,
 } from './source.ts';
+import { nullOnKubeError } from '../../kube-client/errors.ts';
 
 /** LIMIT: how often a followed file is polled. Users do not notice this delay. */
 const tailEveryMs = 250;
@@ -48,18 +49,27 @@ export async function readLogs(session: LogSession, collector: LogCollector): Pr
   warnOfDamage(collector, session.io);
 }
 
-/** Like `readLogs`, but passes records on as they are written, until `until` aborts. */
+/**
+ * Like `readLogs`, but passes records on as they are written, until `until` aborts. The summary's violations come first, as totals.
+ * `NewestLogEntries` removes what they share with the logs.
+ */
 export async function followLogs(
   options: LogSourceOptions,
   io: LogReaderIo,
   collector: LogCollector,
   until: AbortSignal,
+  { withSummary } = { withSummary: true },
 ): Promise<void> {
   const session = new LogSession(options, io);
   const source = replicaSourceOf(session, collector);
   const followFile = (file: string) =>
     collector.addLog(streamLogAsUtf8(file, file === '-' ? io.stdin(until) : tail(file, io, until)));
-  if (source) await followReplicas(source, io, until).finally(() => session.close());
+  const followCluster = async (cluster: ReplicaSource): Promise<void> => {
+    // An unreadable summary is no error: only the logs decide which times count as covered, so the report then claims nothing false.
+    if (withSummary) await nullOnKubeError(cluster.readSummary(until));
+    await followReplicas(cluster, io, until);
+  };
+  if (source) await followCluster(source).finally(() => session.close());
   else await Promise.all(filesOf(session).map(followFile));
   warnOfDamage(collector, io);
 }

@@ -1,7 +1,7 @@
 /** Merges a logged rejection with the later lines that count its repeats, and words it for display. */
 import { asStringList } from '../../core/locks/json.ts';
 import { mergeRecords } from '../../webhook/log/record.ts';
-import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
+import { isSecondPodViolation } from '../../diagnosis/warnings/shared-identity.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { replayReplicaName } from '../past-writes/past-records.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from './entry.ts';
@@ -81,7 +81,7 @@ export function isDuplicateIdentityRejection(record: Violation): boolean {
 }
 
 /** The other user who had deleted or emptied the lock, if that is the only reason against a pod's write. */
-export function strangerBehind(
+export function userWhoFreedLock(
   { record, lastMs }: LoggedViolation,
   entries: readonly LockLogEntry[],
 ): string | null {

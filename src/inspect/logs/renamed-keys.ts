@@ -1,7 +1,7 @@
 /** Restores the keys `msg` and `time` in lockwarden's log lines, if a collector has renamed them. */
 import type { JsonObject } from '../../core/locks/json.ts';
 import { bypassMessage } from '../../features/bypasses/bypass.ts';
-import { leaderLostLogMessage, leaderRegainedLogMessage } from '../../features/diagnosis/incident-record.ts';
+import { leaderLostLogMessage, leaderRegainedLogMessage } from '../../diagnosis/incidents/incident-record.ts';
 import { theftMessage } from '../../features/thefts/theft.ts';
 import {
   holderChangedLogMessage,

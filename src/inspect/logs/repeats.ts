@@ -1,5 +1,5 @@
 /**
- * Finds the times whose rejections a log may still lack. A replica logs a violation at once, unless it has just logged an equal one. So a
+ * Finds the times whose rejections a log may still lack. A replica logs a violation at once, but sums up its repeats in a later line. So a
  * log is complete up to its end, unless it has a violation shortly before that, or more repeats than its rate allows. Pure.
  */
 import type { CoverageGap, TimePeriod } from '../../features/summary/coverage.ts';
@@ -32,16 +32,17 @@ export class AwaitedRepeats {
    */
   add({ record, lastMs }: LoggedViolation, run: TimePeriod | null): void {
     if (isReplayed(record)) return;
-    const lastWrites = this.#lastWrites.get(run ?? record.instance) ?? new Map<string, number>();
-    this.#lastWrites.set(run ?? record.instance, lastWrites);
+    const lastWrites = this.#lastWrites.getOrInsertComputed(
+      run ?? record.instance,
+      () => new Map<string, number>(),
+    );
     setInLruMap(
       lastWrites,
       record.reviewUid,
       Math.max(lastMs, lastWrites.get(record.reviewUid) ?? 0),
       groupsMaxDefault,
     );
-    const windows = this.#windows.get(run) ?? new Map<string, TimePeriod>();
-    this.#windows.set(run, windows);
+    const windows = this.#windows.getOrInsertComputed(run, () => new Map<string, TimePeriod>());
     const own = { fromMs: lastMs, toMs: lastMs + 2 * delayMs };
     const known = windows.get(record.namespace);
     if (known === undefined || known.toMs < own.fromMs) windows.set(record.namespace, own);
@@ -54,7 +55,7 @@ export class AwaitedRepeats {
 
   /** The periods whose repeats may not have been logged yet. */
   gaps(query: CoverageQuery): readonly CoverageGap[] {
-    return [...this.#punctualGaps(query), ...this.#backlogs(query)];
+    return [...this.#gapsAfterViolations(query), ...this.#backlogs(query)];
   }
 
   /**
@@ -67,13 +68,13 @@ export class AwaitedRepeats {
       const recent = [...lastWrites.values()].filter((ms) => ms > endMs - repeatWindowMs);
       const lateMs = delayAmongMs(recent.length);
       const toMs = Math.max(...recent) + 2 * lateMs;
-      return recent.length > punctualMax && toMs > endMs
-        ? [{ fromMs: endMs - lateMs, toMs, cause: 'Repeats' }]
-        : [];
+      if (recent.length <= punctualMax || toMs <= endMs) return [];
+      return [{ fromMs: endMs - lateMs, toMs, cause: 'Repeats' }];
     });
   }
 
-  #punctualGaps({ nowMs, namespace }: CoverageQuery): readonly CoverageGap[] {
+  /** The gaps at the end of a log, in the namespaces that had a violation so recently that a line about its repeats may follow. */
+  #gapsAfterViolations({ nowMs, namespace }: CoverageQuery): readonly CoverageGap[] {
     return [...this.#windows].flatMap(([run, windows]) => {
       const endMs = run?.toMs ?? nowMs;
       return [...windows].flatMap(([name, { fromMs, toMs }]): CoverageGap[] =>

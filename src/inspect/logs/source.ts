@@ -8,18 +8,19 @@ import { parseNamespace } from '../../webhook/replica/config.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { replicaSelector } from '../../webhook/replica/names.ts';
-import { kubeconfigOf, type KubeconfigFlags } from '../cluster/connect.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../cluster/reading/connect.ts';
+import type { AskedPeriod } from './asked-period.ts';
+import { repeatWindowMs } from './repeats.ts';
 
 /** Where logs are read from. The flags of `lockwarden review` describe each field. */
 export interface LogSourceOptions extends KubeconfigFlags {
   readonly namespace?: string | undefined;
-  /** How far back to read. Null means from the beginning. */
-  readonly sinceMs: number | null;
+  readonly period: AskedPeriod;
+  /** False leaves out dry runs. */
+  readonly dryRuns?: boolean;
   readonly files: readonly string[];
 
   readonly cluster: boolean;
-  /** Has no effect. */
-  readonly previous: boolean;
   readonly lockwardenNamespace: string;
 
   readonly live?: boolean;
@@ -41,11 +42,9 @@ export interface LogReaderIo {
   readonly onCaveat: (sentence: string) => void;
 }
 
-export function logPeriodStartMs(
-  { sinceMs }: LogSourceOptions,
-  io: Pick<LogReaderIo, 'clock'>,
-): number | null {
-  return sinceMs === null ? null : io.clock.wallMs() - sinceMs;
+/** The time from which replicas are asked for records, in RFC 3339. It is early enough to show which repeats are still due. Null means all. */
+export function readingStartOf({ fromMs, nowMs }: AskedPeriod): string | null {
+  return fromMs === null ? null : new Date(Math.min(fromMs, nowMs - repeatWindowMs)).toISOString();
 }
 
 /** Throws a usage error if more than one of files, `--cluster` and `--live` is given. */
@@ -102,7 +101,14 @@ export interface ReplicaSource<Replica extends ReplicaRef = ReplicaRef> {
   find(signal: AbortSignal): Promise<readonly Replica[]>;
   /** Reads the records that the replicas have now. Fails only if none of them can be read. */
   read(replicas: readonly Replica[], signal: AbortSignal): Promise<void>;
+  /** Passes on the summary's violations as totals, for a reader that follows the replicas, and so misses those that are gone. */
+  readSummary(signal: AbortSignal): Promise<void>;
   /** Follows one replica until the connection ends. Calls `onProgress` whenever the connection is seen to work. */
   follow(replica: Replica, signal: AbortSignal, onProgress: () => void): Promise<'ended' | 'deleted'>;
   isTransient(error: unknown): boolean;
+}
+
+/** Whether the records come from the kubeconfig's cluster, and not from files or `--server`. */
+export function readsCluster({ cluster, live = false, server }: LogSourceOptions): boolean {
+  return cluster || (live && server === undefined);
 }

@@ -1,9 +1,9 @@
-/** Reads the ConfigMap `lockwarden-summary`, which has what the pods' logs do not have any more. */
+/** Reads the ConfigMap `lockwarden-summary`, in which replicas save violations and lost leaders, so that these outlast the pods' logs. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { sendObjectRequest } from '../../kube-client/requests.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
-import * as incidents from '../../features/diagnosis/incident-record.ts';
+import * as incidents from '../../diagnosis/incidents/incident-record.ts';
 import {
   clipPeriods,
   type CoverageGap,
@@ -12,8 +12,8 @@ import {
 } from '../../features/summary/coverage.ts';
 import * as stored from '../../features/summary/summary.ts';
 import { summaryConfigMapName } from '../../webhook/replica/names.ts';
-import { heartbeatLocation, readIfPermitted } from '../cluster/installation.ts';
-import { listReplicaPods, type ReadScope } from '../cluster/read.ts';
+import { heartbeatLocation, readIfPermitted } from '../cluster/reading/installation.ts';
+import { listReplicaPods, type ReadScope } from '../cluster/reading/read.ts';
 import { coverageOfCluster, presentOutageOf } from './coverage.ts';
 import { readLogPeriods, replicaPodOf } from './pod-logs.ts';
 
@@ -81,9 +81,9 @@ export async function readPresentOutage(
   namespace: string,
   summary: Summary,
 ): Promise<readonly CoverageGap[]> {
-  const answer = await sendObjectRequest(client, heartbeatLocation(namespace), { method: 'GET' })
-    .catch(nullOnErrorKind('not-found'))
-    .catch(nullOnErrorKind('forbidden'));
+  const answer = await sendObjectRequest(client, heartbeatLocation(namespace), { method: 'GET' }).catch(
+    nullOnErrorKind('not-found', 'forbidden'),
+  );
   if (answer?.dateMs == null) return [];
   return presentOutageOf(leaseRecordFromSpec(answer.object.spec), answer.dateMs, summary);
 }

@@ -2,9 +2,9 @@
  * Draws from logs who held a lock when. Changes of holder give the starts and ends, and a rejection shows the holder at that moment. A lock
  * keeps naming a dead holder, so the times without a leader come from the replicas' incidents. Time without evidence is marked unknown.
  */
-import { emptyEvidence, type LockLossCause } from '../../features/diagnosis/evidence.ts';
-import { addLossEvidence, type LossWithFacts } from '../../features/diagnosis/incident-record.ts';
-import { incidentsIn, type LockLossIncident } from '../../features/diagnosis/incident.ts';
+import { emptyEvidence, type LockLossCause } from '../../diagnosis/evidence/evidence.ts';
+import { addLossEvidence, type LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
+import { diagnoseLockLosses, type LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import { clipPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
 import {
   parseLoggedHolderChange,
@@ -52,6 +52,13 @@ export interface CurrentHolder {
 type Entries = readonly LockLogEntry[];
 type Losses = readonly LossWithFacts[];
 
+interface TimelineContext {
+  readonly asked?: TimePeriod | undefined;
+  readonly now?: CurrentHolder | undefined;
+  readonly losses?: Losses | undefined;
+  readonly gaps?: readonly TimePeriod[] | undefined;
+}
+
 /**
  * Builds the timeline of one lock. `entries` and `losses` must all be about `lock`. `now` is the holder at the end of the period. `gaps`
  * were not seen.
@@ -59,10 +66,7 @@ type Losses = readonly LossWithFacts[];
 export function lockTimelineOf(
   lock: LoggedLockName,
   entries: Entries,
-  asked?: TimePeriod,
-  now?: CurrentHolder,
-  losses: Losses = [],
-  gaps: readonly TimePeriod[] = [],
+  { asked, now, losses = [], gaps = [] }: TimelineContext = {},
 ): LockTimeline {
   const stored = withoutFailedCreations(entries);
   const incidents = diagnose(stored, losses, now);
@@ -81,9 +85,10 @@ export function lockTimelineOf(
   );
   const logged = spansOf(sightingsOf(outcomes), fromMs);
   if (now) addCurrentHolder(logged, now, period);
+  else if (logged.length === 0) logged.push(unknownSpan(fromMs, toMs));
   else extendLast(logged, toMs, { isToKnown: false });
   const spans = vacancies
-    .reduce(withVacancy, withoutGuesses(logged, gaps))
+    .reduce(withVacancy, withUnknownGaps(logged, gaps))
     // An empty span with an exact start stays, so that a very brief holder still appears.
     .filter((span) => span.toMs > span.fromMs || span.isFromKnown)
     .filter((span) => span.toMs >= fromMs && span.fromMs <= toMs)
@@ -111,7 +116,7 @@ function diagnose(entries: Entries, losses: Losses, now?: CurrentHolder): readon
   for (const entry of entries) addToEvidence(evidence, entry);
   for (const loss of losses) addLossEvidence(evidence, loss);
   addStoredChanges(evidence, entries, now?.holder);
-  return incidentsIn(evidence).filter(({ cause }) => cause !== 'Released');
+  return diagnoseLockLosses(evidence).incidents.filter(({ cause }) => cause !== 'Released');
 }
 
 /**
@@ -187,8 +192,8 @@ function addCurrentHolder(spans: TimelineSpan[], now: CurrentHolder, { fromMs, t
     spans.push({ ...spanFrom(untilMs, null, { isFromKnown: true }), toMs, isToKnown: true });
 }
 
-/** Makes unseen time unknown, except between two logged changes. */
-function withoutGuesses(spans: readonly TimelineSpan[], gaps: readonly TimePeriod[]): TimelineSpan[] {
+/** Marks the time in `gaps`, for which there are no records, as unknown, except between two logged changes of holder. */
+function withUnknownGaps(spans: readonly TimelineSpan[], gaps: readonly TimePeriod[]): TimelineSpan[] {
   const result: TimelineSpan[] = [];
   const add = (part: TimelineSpan): void => {
     if (part.kind === 'unknown' && result.at(-1)?.kind === 'unknown')

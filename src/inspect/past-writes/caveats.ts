@@ -1,8 +1,10 @@
 /** Builds the caveats of `preflight` and `replay`: which input was missing or skipped, and how that limits the result. */
+import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
 import type { AuditLogCounts } from '../audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
+import { sum } from '../../runtime/lists.ts';
 
 /** LIMIT: an audit level comes from the log, and may be any text. */
 const levelMax = 256;
@@ -14,7 +16,7 @@ const levelAdvice = 'record leases and endpoints at the level RequestResponse';
 export function checkerCaveats({ counts, locks, records: { dropped } }: PastWriteChecker): readonly string[] {
   const { podLookups, writes, elsewhere } = counts;
   return [
-    writes === 0 && elsewhere > 0 && otherNamespaces(elsewhere),
+    writes === 0 && elsewhere > 0 && describeOtherNamespaces(elsewhere),
     podLookups > 0 && `${countWithNoun(podLookups, 'check')} assumed that the holder’s pod was running`,
     locks.evictions > 0 &&
       `there were more locks than are kept: ${locks.evictions} times one was forgotten, and its next write not checked; look at namespaces one by one, with -n`,
@@ -36,23 +38,22 @@ export function inputCaveats(read: AuditLogCounts): readonly string[] {
   ].filter((caveat) => caveat !== false);
 }
 
-/** All caveats of a check of audit logs. */
-export function auditLogCaveats(read: AuditLogCounts, history: PastWriteChecker): readonly string[] {
-  const { sentOnly, withoutStamps } = history.counts;
-  const unseen = history.notJudged.gap + history.notJudged.late;
+export function auditLogCaveats(read: AuditLogCounts, checker: PastWriteChecker): readonly string[] {
+  const { sentOnly, withoutStamps } = checker.counts;
+  const unseen = checker.notJudged.gap + checker.notJudged.late;
   return [
     ...inputCaveats(read),
     read.isFromGke &&
       'the log of GKE names neither pods nor groups, so writes by the wrong pod are not found, and exemptions of groups do not apply',
     read.withoutObjects.size > 0 &&
-      `writes were logged without their objects (${levelsOf(read)}): ${lacksOnlyConfigMaps(read) ? 'if any of them are locks,' : `${levelAdvice}, or`} watch the cluster with \`lockwarden preflight\``,
+      `writes were logged without their objects (${levelsOf(read)}): ${lacksOnlyConfigMaps(read) ? 'if any of them are locks,' : `${levelAdvice}, or`} watch the cluster with ${inlineStep`lockwarden preflight`}`,
     sentOnly > 0 &&
       `of ${countWithNoun(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; ${levelAdvice}`,
     withoutStamps > 0 &&
       `${countWithNoun(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
     unseen > 0 &&
       `${countWithNoun(unseen, 'time')} a lock had been written in between, or in another order than the log has: give the logs of all API servers together`,
-    ...checkerCaveats(history),
+    ...checkerCaveats(checker),
   ].filter((caveat) => caveat !== false);
 }
 
@@ -92,40 +93,40 @@ export function describeUncheckedWrites(
   return parts.length === 0 ? null : `${total} left out: ${parts.map((part) => part.join(' ')).join('; ')}`;
 }
 
-const policyAdvice = `${levelAdvice} (docs/audit-logs.md has a policy)`;
-export const managedClusterAdvice =
-  'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and an audit-only installation checks every write without rejecting any';
+const policyAdvice = `${levelAdvice} (docs/extras/audit-logs.md has a policy)`;
+export const managedClusterAdvice = (): string =>
+  `GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, ${inlineStep`lockwarden diagnose --audit-log`} still finds failed renewals in this log, ${inlineStep`lockwarden preflight`} watches the cluster, and an audit-only installation checks every write without rejecting any`;
 
 /** Why a log has nothing to check, with advice. Null if it is usable. */
-export function whyLogUnusable(read: AuditLogCounts, history: PastWriteChecker): string | null {
-  const { counts, notJudged } = history;
+export function whyLogUnusable(read: AuditLogCounts, checker: PastWriteChecker): string | null {
+  const { counts, notJudged } = checker;
   if (counts.judged + notJudged.firstSeen + notJudged.unguarded === 0) {
     if (read.damaged.count > 0) return describeDamagedEvents(read);
-    if (isLevelTooLow(read, history)) return withoutObjects(read);
+    if (isLevelTooLow(read, checker)) return describeMissingObjects(read);
   }
   const writes = [counts.writes, counts.elsewhere, ...Object.values(read.failed)];
   if (writes.some((count) => count > 0)) return null;
-  return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAdvice}`;
+  return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAdvice()}`;
 }
 
 /**
  * Why a log cannot support a pass of `--fail-on`, or null if it can. One damaged event is enough to fail, because a faulty export tends to
  * damage all events of one kind, which may be the thefts.
  */
-export function whyLogInconclusive(read: AuditLogCounts, history: PastWriteChecker): string | null {
+export function whyLogInconclusive(read: AuditLogCounts, checker: PastWriteChecker): string | null {
   if (read.damaged.count > 0) return describeDamagedEvents(read);
-  return history.counts.judged > 0 ? null : `no write could be checked: ${whyNothingJudged(read, history)}`;
+  return checker.counts.judged > 0 ? null : `no write could be checked: ${whyNothingJudged(read, checker)}`;
 }
 
 export const excludedLocksAdvice =
   'to check the locks that are excluded, give -f a ClusterLockPolicy that names their namespace';
 
-function whyNothingJudged(read: AuditLogCounts, history: PastWriteChecker): string {
-  const { writes, elsewhere } = history.counts;
-  if (writes === 0 && elsewhere > 0) return otherNamespaces(elsewhere);
-  if (isLevelTooLow(read, history)) return withoutObjects(read);
-  const next = history.notJudged.unguarded > 0 ? excludedLocksAdvice : 'give a log of a longer time';
-  return `${describeUncheckedWrites(read, history) ?? 'every write to a lock in it failed'}; ${next}`;
+function whyNothingJudged(read: AuditLogCounts, checker: PastWriteChecker): string {
+  const { writes, elsewhere } = checker.counts;
+  if (writes === 0 && elsewhere > 0) return describeOtherNamespaces(elsewhere);
+  if (isLevelTooLow(read, checker)) return describeMissingObjects(read);
+  const next = checker.notJudged.unguarded > 0 ? excludedLocksAdvice : 'give a log of a longer time';
+  return `${describeUncheckedWrites(read, checker) ?? 'every write to a lock in it failed'}; ${next}`;
 }
 
 /**
@@ -140,14 +141,14 @@ function lacksOnlyConfigMaps(read: AuditLogCounts): boolean {
   return [...read.withoutObjects.keys()].every((loggedAs) => loggedAs.startsWith('configmaps '));
 }
 
-function otherNamespaces(elsewhere: number): string {
+function describeOtherNamespaces(elsewhere: number): string {
   return `no lock of this namespace was written, but there were ${countWithNoun(elsewhere, 'write')} to locks of others: check --namespace`;
 }
 
-function withoutObjects(read: AuditLogCounts): string {
+function describeMissingObjects(read: AuditLogCounts): string {
   const what = `records writes to locks without their objects (${levelsOf(read)})`;
-  if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAdvice}`;
-  return `it ${what}; ${policyAdvice}. ${managedClusterAdvice}`;
+  if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAdvice()}`;
+  return `it ${what}; ${policyAdvice}. ${managedClusterAdvice()}`;
 }
 
 export function describeDamagedEvents({ damaged }: AuditLogCounts): string {
@@ -156,8 +157,4 @@ export function describeDamagedEvents({ damaged }: AuditLogCounts): string {
 
 function levelsOf({ withoutObjects: levels }: AuditLogCounts): string {
   return [...levels].map(([level, count]) => `${count} of ${printable(level, levelMax)}`).join(', ');
-}
-
-function sum(counts: Iterable<number>): number {
-  return [...counts].reduce((total, count) => total + count, 0);
 }

@@ -1,6 +1,6 @@
 /** Checks the writes in audit logs for `replay` and `preflight`, and finds out in the same pass why leaders lost their locks. */
 import { parseLockRef } from '../../core/lock.ts';
-import { incidentsIn, type LockLossIncident } from '../../features/diagnosis/incident.ts';
+import { diagnoseLockLosses, type LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import { lockEventFilter } from '../audit-logs/audit-filters.ts';
 import { readAuditLogs, unusableLogError, type AuditLogSource } from '../audit-logs/audit-log.ts';
 import { AuditLogCounts, checkableWritesOf } from '../audit-logs/audit-reader.ts';
@@ -17,9 +17,9 @@ import type { AuditEvent } from '../audit-logs/audit-check.ts';
  */
 export async function checkAuditLogs(
   source: AuditLogSource,
-  history: PastWriteChecker,
+  checker: PastWriteChecker,
 ): Promise<{ readonly read: AuditLogCounts; readonly incidents: readonly LockLossIncident[] }> {
-  const { namespace, ownNamespace } = history.options;
+  const { namespace, ownNamespace } = checker.options;
   const audit = new IncidentAudit(ownNamespace);
   const read = new AuditLogCounts();
   const tests = new PolicyTestRequests();
@@ -29,22 +29,22 @@ export async function checkAuditLogs(
       return;
     }
     audit.read(event);
-    for (const write of checkableWritesOf(event, read)) history.logged(write);
+    for (const write of checkableWritesOf(event, read)) checker.logged(write);
   };
   await readAuditLogs(source, lockEventFilter, onEvent, read);
-  const why = whyLogUnusable(read, history);
+  const why = whyLogUnusable(read, checker);
   if (why !== null) throw unusableLogError(source.files, why);
   const isShown = ({ lock, cause }: LockLossIncident): boolean =>
     cause !== 'Released' && (namespace === null || parseLockRef(lock).namespace === namespace);
-  return { read, incidents: incidentsIn(audit.evidence(read.span?.toMs)).filter(isShown) };
+  return { read, incidents: diagnoseLockLosses(audit.evidence(read.span?.toMs)).incidents.filter(isShown) };
 }
 
 /** Keeps `--fail-on` from passing by mistake. @throws LockwardenError if no write could be checked, or events were damaged */
 export function requireConclusiveLog(
   files: readonly string[],
   read: AuditLogCounts,
-  history: PastWriteChecker,
+  checker: PastWriteChecker,
 ): void {
-  const why = whyLogInconclusive(read, history);
+  const why = whyLogInconclusive(read, checker);
   if (why !== null) throw unusableLogError(files, why);
 }

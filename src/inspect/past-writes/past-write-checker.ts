@@ -12,7 +12,7 @@ import { withReleasersGroup } from '../../core/holder/identity.ts';
 import { lockKindApiInfo, type LockRef, type LockWrite } from '../../core/lock.ts';
 import { strictProfile } from '../../core/reasons.ts';
 import { overrideSettings, type Settings } from '../../core/settings.ts';
-import { lockRecordOf, stampOfWrite } from '../../core/time/stamps.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import { lockWriteKindOf } from '../../core/transition.ts';
 import { mayBeLock } from '../../core/locks/registry.ts';
 import { builtInSettings } from '../../policy/built-in.ts';
@@ -34,6 +34,8 @@ import {
 } from '../locks/seen-write.ts';
 import { dryRunHolderIdentity } from '../../core/names/canary.ts';
 import { specOf } from '../../core/locks/fields.ts';
+import { stampedEntry } from '../../history/watched-write.ts';
+import type { DecisionInputs } from '../../core/memory/missing.ts';
 
 export interface PastWriteCheckerOptions {
   readonly store: PolicyStore;
@@ -66,12 +68,10 @@ const anyRequester: Partial<Settings> = {
   conditions: [],
 };
 
-interface Case {
-  readonly write: LockWrite;
+interface CheckedWrite extends DecisionInputs {
   readonly change: LockStateChange;
-  readonly facts: DecisionFacts;
-  readonly settings: Settings;
   readonly shows: ObservedLockWrite['shows'];
+  readonly isPlain: boolean;
 }
 
 export class PastWriteChecker {
@@ -109,7 +109,9 @@ export class PastWriteChecker {
 
   constructor(options: PastWriteCheckerOptions) {
     this.options = options;
-    this.locks = new LockHistoryStore(options.locksMax ?? locksMaxDefault, options.onlyViolations !== true);
+    this.locks = new LockHistoryStore(options.locksMax ?? locksMaxDefault, {
+      hasTerms: options.onlyViolations !== true,
+    });
     this.records = new PastViolationRecords(options.recordsMax ?? recordsMaxDefault);
     this.#webhooks = webhooksForPolicies(options.store, options.ownNamespace);
   }
@@ -145,7 +147,7 @@ export class PastWriteChecker {
     this.span.from = Math.min(this.span.from ?? Infinity, seen.arrivedAt);
     this.span.to = Math.max(this.span.to ?? -Infinity, seen.storedAt);
 
-    const result = this.#judgeAndStore(seen, known, followed?.routine ?? null);
+    const result = this.#judgeAndStore(seen, known, followed?.lastOnTimeRenewal ?? null);
     if (result === 'judged') return;
     this.notJudged[result] += 1;
     const history = this.locks.get(lock);
@@ -155,7 +157,7 @@ export class PastWriteChecker {
   #judgeAndStore(
     seen: ObservedLockWrite,
     known: LockStateChange['before'],
-    routine: OnTimeRenewal | null,
+    lastRenewal: OnTimeRenewal | null,
   ): 'judged' | keyof PastWriteChecker['notJudged'] {
     const { lock, operation, request, arrivedAt } = seen;
     const { store } = this.options;
@@ -165,14 +167,14 @@ export class PastWriteChecker {
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
     const before = stateBeforeWrite(seen, known);
     const after = stateAfterWrite(seen, known);
-    if (before !== 'unknown' && this.#takeRoutine(seen, { before, after }, routine)) return 'judged';
+    const isAccepted =
+      before !== 'unknown' && this.#acceptRepeatedRenewal(seen, { before, after }, lastRenewal);
+    if (isAccepted) return 'judged';
     const settings = store.effectiveFor(lock)?.settings ?? null;
-    if (settings !== null && before !== 'unknown')
-      this.#judge(
-        seen,
-        { before, after },
-        request === null ? overrideSettings(settings, anyRequester) : settings,
-      );
+    if (settings !== null && before !== 'unknown') {
+      const applied = request === null ? overrideSettings(settings, anyRequester) : settings;
+      this.#judge(seen, { before, after }, applied);
+    }
     if (isStored) this.locks.wrote(seen, after);
     if (settings === null) return 'unguarded';
     if (before !== 'unknown') return 'judged';
@@ -180,22 +182,27 @@ export class PastWriteChecker {
   }
 
   /** The fast path for a further on-time renewal by the same client. Returns false for any other write. */
-  #takeRoutine(seen: ObservedLockWrite, change: LockStateChange, earlier: OnTimeRenewal | null): boolean {
-    const routine = nextOnTimeRenewal(earlier, seen, change);
-    if (routine === null) return false;
+  #acceptRepeatedRenewal(
+    seen: ObservedLockWrite,
+    change: LockStateChange,
+    earlier: OnTimeRenewal | null,
+  ): boolean {
+    const renewal = nextOnTimeRenewal(earlier, seen, change);
+    if (renewal === null) return false;
     const history = this.locks.open(seen.lock);
-    const { effect, state } = routine;
+    const { effect, state } = renewal;
     const since = { min: seen.arrivedAt, max: seen.storedAt };
-    if (history.settled === earlier && history.entry.renew(state, since)) history.settled = routine;
+    const isRenewed = history.lastRenewalOfKnownPod === earlier && history.entry.renew(state, since);
+    if (isRenewed) history.lastRenewalOfKnownPod = renewal;
     else {
       const { after } = history.entry.apply(
         { kind: 'admitted', effect, at: seen.arrivedAt },
         { kind: 'shown', state, source: 'watch', at: seen.storedAt, serverNow: null },
       );
-      history.settled = isRenewerKnown(after, routine) ? routine : null;
+      history.lastRenewalOfKnownPod = isRenewerKnown(after, renewal) ? renewal : null;
     }
     history.last = change.after;
-    history.routine = routine;
+    history.lastOnTimeRenewal = renewal;
     this.counts.judged += 1;
     return true;
   }
@@ -206,29 +213,32 @@ export class PastWriteChecker {
     const write = isOfReplica(seen, this.options.ownNamespace) ? withReleasersGroup(sent) : sent;
     const facts = this.locks.factsFor(write, seen.arrivedAt);
     const decision = decideAfterwards(write, facts, settings);
-    const isDenied = decision.outcome === 'Deny';
     const isNotable = decision.violations.length > 0 || decision.question !== null;
     const isPlain = isNotable && this.#isPlainRenewal(write, change);
+    const isRejected = decision.outcome === 'Deny' && !isPlain;
     this.#count(seen, write);
 
     // Later decisions depend on which pod holds the lock, so remember the sender, as the webhook does.
     if (seen.request !== null) {
-      const { effect } =
-        isDenied && !isPlain
-          ? decideAfterwards(write, facts, { ...settings, enforcement: auditAll })
-          : decision;
+      const { effect } = isRejected
+        ? decideAfterwards(write, facts, { ...settings, enforcement: auditAll })
+        : decision;
       if (effect !== null) history.entry.apply({ kind: 'admitted', effect, at: seen.arrivedAt });
-      if (!isDenied || isPlain) history.writers.addAllowed(write, decision);
+      if (!isRejected) history.writers.addAllowed(write, decision);
     }
-    if (this.options.onlyViolations === true) history.routine = onTimeRenewalOf(seen, change, decision);
-    else this.#compare({ write, change, facts, settings, shows: seen.shows }, decision, isPlain);
+    if (this.options.onlyViolations === true)
+      history.lastOnTimeRenewal = onTimeRenewalOf(seen, change, decision);
+    else this.#countForPreflight({ write, change, facts, settings, shows: seen.shows, isPlain }, decision);
     if (isPlain) return;
     if (decision.question !== null) this.counts.podLookups += 1;
     if (decision.violations.length > 0) this.#recordViolations(seen, write, decision);
   }
 
   /** Counts whether the Strict profile or the defaults would have rejected a write, and whether a renewal would reach the webhook. */
-  #compare({ write, change, facts, settings, shows }: Case, decision: Decision, isPlain: boolean): void {
+  #countForPreflight(
+    { write, change, facts, settings, shows, isPlain }: CheckedWrite,
+    decision: Decision,
+  ): void {
     const { verdicts } = this.locks.open(write.lock);
     // Only the stored object has the managedFields that the `matchConditions` read.
     const isSample = decision.transition === 'renew' && !write.dryRun && shows === 'stored';
@@ -336,9 +346,5 @@ function describeWriter(request: ObservedLockWrite['request'], manager: string):
 
 /** The field manager of a write. Empty if managedFields do not show it. */
 function managerOf({ before, after }: LockWrite): string {
-  if (after === null) return '';
-  const written = stampOfWrite(before, after);
-  if (written !== null) return written.manager;
-  const known = new Map(before?.stamps.entries.map((entry) => [entry.key, entry.at]));
-  return after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)?.manager ?? '';
+  return after === null ? '' : (stampedEntry(before, after)?.manager ?? '');
 }

@@ -56,7 +56,7 @@ export class KubectlConfig extends KubeConfig {
         users: [{ name: names.user, user: { ...others, ...provider } }],
       }),
     );
-    // Like kubectl, run no plugin beside other credentials.
+    // Like kubectl, do not run the exec plugin if the user also has a password, a token or a certificate.
     const config =
       isObject(exec) && !hasPasswordOrToken(user) && !hasCertificate(user) ? parseExecConfig(exec) : null;
     this.#plugin = config && {

@@ -38,9 +38,9 @@ export const loginTimeoutMs = 15 * 60_000;
 /** LIMIT: a plugin that runs longer is killed, because all requests of the process wait for it. */
 const unattendedMs = 60_000;
 /** LIMIT: a failed login is cached this long, so that the next requests do not prompt a person who has just cancelled it. */
-const rejectionMs = 5_000;
+const failureCachedMs = 5_000;
 /** LIMIT: a failed plugin's message may arrive on stderr just after it has exited. */
-const lastWordsMs = 1_000;
+const lateStderrMs = 1_000;
 
 const clock = systemClock();
 /** The latest run of each plugin. The whole process shares it, so that a plugin does not prompt each time the kubeconfig is loaded. */
@@ -56,15 +56,17 @@ export async function getPluginCredential(plugin: ExecPlugin): Promise<PluginCre
     if (!(Date.parse(credential.expirationTimestamp) <= clock.wallMs())) return credential;
     if (runs.get(key) === cached) runs.delete(key);
   }
-  const run = runs.get(key) ?? { startedMs: performance.now(), credential: runPlugin(plugin) };
-  runs.set(key, run);
+  const run = runs.getOrInsertComputed(key, () => ({
+    startedMs: performance.now(),
+    credential: runPlugin(plugin),
+  }));
   try {
     return await run.credential;
   } catch (error) {
     const forget = (): void => {
       if (runs.get(key) === run) runs.delete(key);
     };
-    if (plugin.isAttended) setTimeout(forget, rejectionMs).unref();
+    if (plugin.isAttended) setTimeout(forget, failureCachedMs).unref();
     else forget();
     throw error;
   }
@@ -113,7 +115,7 @@ async function outputOf(plugin: ExecPlugin, interactive: boolean, information: s
   try {
     const [stdout, code] = await Promise.all([text(child.stdout), ended]);
     if (code === 0) return stdout;
-    if (!child.stderr.readableEnded) await delay(lastWordsMs);
+    if (!child.stderr.readableEnded) await delay(lateStderrMs);
     const last = stderr.trim().split('\n').at(-1) ?? '';
     const how = code === null ? `was ended by ${String(child.signalCode)}` : `ended with exit code ${code}`;
     throw new Error(last === '' ? `\`${command}\` ${how}` : last);

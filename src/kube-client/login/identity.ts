@@ -11,26 +11,21 @@ import {
   serviceAccounts,
   serviceAccountTokens,
 } from '../resources.ts';
-import { create } from '../requests.ts';
+import { create, type RequestOptions } from '../requests.ts';
 import type { KubeClient } from '../client.ts';
 import { nullOnErrorKind } from '../errors.ts';
 import { readOwnUserInfo } from '../own-user.ts';
 import { pollUntil } from '../../runtime/until.ts';
+import type { Role, RoleBinding } from '../objects.ts';
 
 export interface NamespacedName {
   readonly namespace: string;
   readonly name: string;
 }
 
-export interface PolicyRule {
-  readonly apiGroups: readonly string[];
-  readonly resources: readonly string[];
-  readonly verbs: readonly string[];
-}
+export type PolicyRule = NonNullable<Role['rules']>[number];
 
-export type RbacSubject =
-  | { readonly kind: 'ServiceAccount'; readonly namespace: string; readonly name: string }
-  | { readonly kind: 'User'; readonly apiGroup: 'rbac.authorization.k8s.io'; readonly name: string };
+export type RbacSubject = NonNullable<RoleBinding['subjects']>[number];
 
 export interface TokenBoundPod extends NamespacedName {
   readonly uid: string;
@@ -107,11 +102,13 @@ export async function createUnscheduledPod(
   return { namespace, name, uid: pod.metadata?.uid ?? '' };
 }
 
+type TokenOptions = Readonly<{ pod: TokenBoundPod | null; expirationSeconds: number; audiences?: string[] }>;
+
 /** Requests a token for a ServiceAccount, bound to `pod` unless that is null. */
 export async function requestToken(
   admin: KubeClient,
   { namespace, name }: NamespacedName,
-  { pod, expirationSeconds }: { readonly pod: TokenBoundPod | null; readonly expirationSeconds: number },
+  { pod, expirationSeconds, audiences = [] }: TokenOptions,
 ): Promise<string> {
   const boundObjectRef =
     pod === null ? {} : { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: pod.name, uid: pod.uid } };
@@ -121,7 +118,7 @@ export async function requestToken(
     {
       apiVersion: 'authentication.k8s.io/v1',
       kind: 'TokenRequest',
-      spec: { audiences: [], expirationSeconds, ...boundObjectRef },
+      spec: { audiences, expirationSeconds, ...boundObjectRef },
     },
   );
   return request.status?.token ?? '';
@@ -146,19 +143,20 @@ export async function waitUntilAuthenticated(
 }
 
 export interface ResourceAccess {
-  readonly namespace: string;
+  readonly namespace?: string;
+  readonly name?: string;
   readonly group: string;
   readonly resource: string;
   readonly verb: string;
 }
 
 /** Asks the API server whether the client's user has this permission. @throws KubeError */
-export async function isAllowedByRbac(client: KubeClient, access: ResourceAccess): Promise<boolean> {
-  const review = await create(client, selfSubjectAccessReviews, {
-    apiVersion: 'authorization.k8s.io/v1',
-    kind: 'SelfSubjectAccessReview',
-    spec: { resourceAttributes: access },
-  });
+export async function isAllowedByRbac(
+  client: KubeClient,
+  resourceAttributes: ResourceAccess,
+  options?: RequestOptions,
+): Promise<boolean> {
+  const review = await create(client, selfSubjectAccessReviews, { spec: { resourceAttributes } }, options);
   return review.status?.allowed === true;
 }
 

@@ -2,13 +2,12 @@
  * Loads the kubeconfig in kubectl's order of precedence: the file of `--kubeconfig`, else the files in `KUBECONFIG`, else `~/.kube/config`,
  * else the pod's ServiceAccount. There is no other fallback, so that no cluster is touched by accident.
  */
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { LockwardenError } from '../../runtime/errors.ts';
-import { decodeText } from '../../text/input/decode.ts';
-import { whyFileIsUnreadable } from '../../text/input/files.ts';
+import { readTextSync, whyFileIsUnreadable } from '../../text/input/files.ts';
 import { readYaml } from '../../text/input/yaml.ts';
 import { KubectlConfig, loadInClusterConfig } from './client-node.ts';
 import { withoutLogin } from '../cluster-urls.ts';
@@ -105,7 +104,7 @@ function readKubeconfig(file: string): Kubeconfig {
     new LockwardenError('KubeconfigMissing', `the kubeconfig \`${file}\` cannot be read: ${why}`, { cause });
   let text: string;
   try {
-    text = pipedTexts.get(file) ?? decodeText(readFileSync(file));
+    text = pipedTexts.get(file) ?? readTextSync(file);
     const stats = statSync(file);
     // Scripts put /dev/null into KUBECONFIG. It can be read again, unlike an empty pipe.
     const isNullDevice = stats.isCharacterDevice() && text === '';

@@ -31,6 +31,7 @@ interface Answer {
   readonly body: Readonly<Record<(typeof answerKeys)[number], string>>;
 }
 
+/** Sends a request to the provider: a GET, or with `post` a POST of that form. */
 type Ask = (url: URL, post?: { form: Record<string, string>; auth?: string }) => Promise<Answer>;
 
 /** LIMIT: as in kubectl, a token is refreshed this long before it expires, so that it does not expire in flight. */

@@ -1,7 +1,7 @@
 /** Decodes files to UTF-8: decompresses gzip and zstd, converts UTF-16, and removes a byte-order mark. */
-import { isUtf8 } from 'node:buffer';
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createZstdDecompress, gunzipSync, zstdDecompressSync } from 'node:zlib';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 
 /** LIMIT: ten times the size of 5,000 typical policies. Logs are streamed, and have no limit. */
 export const wholeFileBytesMax = 16 * 2 ** 20;
@@ -21,7 +21,6 @@ const archives = [
   { name: 'a tar archive', signature: 'ustar', at: 257 },
 ] as const;
 
-const utf8Mark = '\xef\xbb\xbf';
 /** LIMIT: no magic number at the start of a file is longer, and the first line of a live log must not wait for more bytes. */
 const signatureLength = 6;
 
@@ -33,27 +32,25 @@ export function decodeText(bytes: Buffer): string {
   const compression = compressions.find(({ signature }) => hasSignature(bytes, signature));
   const plain = compression?.decompress(bytes, { maxOutputLength: wholeFileBytesMax }) ?? bytes;
   if (plain.length >= wholeFileBytesMax) throw new Error(fileTooLargeMessage);
-  const encoding = encodingOf(plain);
-  // Guessing another encoding could silently change a name in the file.
-  if (encoding === 'utf-8' && !isUtf8(plain))
-    throw new Error('it is neither UTF-8 nor UTF-16; save it as UTF-8');
-  return new TextDecoder(encoding).decode(plain).replaceAll(/\r\n?/g, '\n');
+  requireText(plain);
+  try {
+    return new TextDecoder(encodingOf(plain), { fatal: true }).decode(plain).replaceAll(/\r\n?/g, '\n');
+  } catch (cause) {
+    // Guessing another encoding could silently change a name in the file.
+    throw new Error('it is neither UTF-8 nor UTF-16; save it as UTF-8', { cause });
+  }
 }
 
-/** Decodes a stream into UTF-8. Unlike `decodeText`, it keeps line endings and accepts invalid characters, as logs need. */
+/** Decodes a stream into UTF-8. Unlike `decodeText`, it keeps line endings and replaces invalid characters, as logs need. */
 export async function* decodeStream(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
   let input = await peek(chunks);
   const compression = compressions.find(({ signature }) => hasSignature(input.start, signature));
   // The callback can ignore errors, because they destroy both streams, and are thrown to the reader.
   if (compression !== undefined)
     input = await peek(pipeline(Readable.from(input.all), compression.createStream(), () => undefined));
+  requireText(input.start);
   const decoder = new TextDecoder(encodingOf(input.start));
-  let markLength = hasSignature(input.start, utf8Mark) ? utf8Mark.length : 0;
-  for await (const chunk of input.all) {
-    if (decoder.encoding === 'utf-8') yield chunk.subarray(markLength);
-    else yield Buffer.from(decoder.decode(chunk, { stream: true }));
-    markLength = 0;
-  }
+  for await (const chunk of input.all) yield Buffer.from(decoder.decode(chunk, { stream: true }));
 }
 
 /** Reads the first bytes of a stream. `all` still yields the whole stream. */
@@ -77,20 +74,17 @@ async function* prepend(start: Buffer, rest: AsyncIterator<Buffer>): AsyncGenera
   }
 }
 
-/**
- * Detects the encoding from a file's first bytes.
- * @throws Error if the file is an archive, such as zip or tar
- */
-function encodingOf(start: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
+/** A file is in UTF-8, unless its byte-order mark says otherwise. SOURCE: https://encoding.spec.whatwg.org/#decode */
+function encodingOf(start: Buffer): string {
+  return getBOMEncoding(start) ?? 'utf-8';
+}
+
+/** Throws if a file would be read as garbled text. Two zeros at the start are allowed, because a log that was truncated has them. */
+function requireText(start: Buffer): void {
   const archive = archives.find(({ signature, at }) => hasSignature(start, signature, at));
   if (archive !== undefined) throw new Error(`it is ${archive.name}; unpack it first`);
-  const [first, second] = start;
-  if (first === 0xff && second === 0xfe) return 'utf-16le';
-  if (first === 0xfe && second === 0xff) return 'utf-16be';
-  // Without a byte-order mark, a zero in one of the first two bytes means UTF-16, because all inputs begin with an ASCII character.
-  if (first !== undefined && second !== undefined && (first === 0) !== (second === 0))
-    return first === 0 ? 'utf-16be' : 'utf-16le';
-  return 'utf-8';
+  if ((start[0] === 0) !== (start[1] === 0))
+    throw new Error('it is binary, or UTF-16 without a byte-order mark; save it as UTF-8');
 }
 
 function hasSignature(bytes: Buffer, signature: string, at = 0): boolean {

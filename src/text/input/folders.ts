@@ -1,9 +1,10 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { firstOfEach } from '../../runtime/lists.ts';
 
 /**
  * Yields the files in a folder and its subfolders, sorted by name. It skips hidden folders and node_modules. Symbolic links are followed,
- * and a broken one is yielded like a file.
+ * and a broken one is yielded like a file. So is a pipe: call `requireNoPipe` before reading.
  */
 export function* filesBelow(folder: string, visited = new Set<string>()): Generator<string> {
   const real = realpathSync(folder);
@@ -12,12 +13,11 @@ export function* filesBelow(folder: string, visited = new Set<string>()): Genera
   const entries = readdirSync(folder, { withFileTypes: true });
   for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const path = join(folder, entry.name);
-    const isLink = entry.isSymbolicLink();
-    const isHidden = entry.name.startsWith('.');
-    if (isLink ? leadsToFolder(path) : entry.isDirectory()) {
-      if (!isHidden && entry.name !== 'node_modules') yield* filesBelow(path, visited);
-      // Some editors mark an open file with a hidden link that leads nowhere.
-    } else if (entry.isFile() || (isLink && !isHidden)) yield path;
+    const isFolder = entry.isSymbolicLink() ? leadsToFolder(path) : entry.isDirectory();
+    // Hidden links are skipped too, because some editors mark an open file with one that leads nowhere.
+    if (entry.name.startsWith('.') && !entry.isFile()) continue;
+    if (!isFolder) yield path;
+    else if (entry.name !== 'node_modules') yield* filesBelow(path, visited);
   }
 }
 
@@ -31,9 +31,7 @@ function leadsToFolder(link: string): boolean {
 
 /** Drops each item that names the same file as an earlier one, however its path is spelt. */
 export function distinctFiles<T>(items: readonly T[], pathOf: (item: T) => string): T[] {
-  return [...Map.groupBy(items, (item) => realPathOf(pathOf(item))).values()].flatMap((same) =>
-    same.slice(0, 1),
-  );
+  return firstOfEach(items, (item) => realPathOf(pathOf(item)));
 }
 
 function realPathOf(path: string): string {

@@ -86,15 +86,18 @@ export class JsonSplitter {
     if (this.#place !== 'between') this.#finish({ complete: this.#isAtLineEnd && !this.#spansLines });
   }
 
+  /** Whether JSON's grammar lets a line that begins with the character `next` continue the current record. */
   #mayFollow(next: string, indent: number): boolean {
     const last = this.#last;
     if (last === '{' || (last === ',' && this.#open.at(-1) === '{')) return '"}'.includes(next);
     // An unindented `{` after an unfinished one-line record starts a new record. If that line was truncated just before a value, the new
     // record would otherwise be mistaken for the value.
     if (next === '{' && indent === 0 && !this.#spansLines) return false;
-    return (':,['.includes(last) ? '{["]-0123456789tfn' : ',:]}').includes(next);
+    const expectsValue = ':,['.includes(last);
+    return expectsValue ? '{["]-0123456789tfn'.includes(next) : ',:]}'.includes(next);
   }
 
+  /** Skips one separator between records, or begins a record or a text there. Returns the offset at which to go on. */
   #skipToRecord(bytes: Buffer, start: number): number {
     const next = String.fromCharCode(bytes[start] ?? 0);
     if (this.#lists > 0 && (next === '[' || next === ']')) {

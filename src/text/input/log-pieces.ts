@@ -1,4 +1,5 @@
 /** Splits a log into pieces: lines, or JSON objects that span several lines or share one. Memory use is bounded for any input. */
+import { RecordlessInput } from './recordless-input.ts';
 import { JsonSplitter } from './json-splitter.ts';
 import { PartialLines } from './partial-lines.ts';
 import { PieceBuffer, type LogPiece } from './piece.ts';
@@ -14,6 +15,8 @@ export const pieceBytesMax = 20 * 2 ** 20;
 /**
  * Splits a log into pieces, and yields a batch of them for each chunk. Yielding pieces singly would dominate the run time if most are
  * skipped.
+ *
+ * @throws LockwardenError `StorageFailed` if the input goes on for long without anything that could be a record
  */
 export async function* splitLog(
   chunks: AsyncIterable<Buffer>,
@@ -22,8 +25,16 @@ export async function* splitLog(
   const pieces: LogPiece[] = [];
   const parts = new PartialLines(bytesMax, (piece) => pieces.push(piece));
   const lines = new LineSplitter(bytesMax, (piece) => parts.push(piece));
-  for await (const chunk of chunks) {
-    lines.push(chunk);
+  const recordless = new RecordlessInput();
+  const source = chunks[Symbol.asyncIterator]();
+  for await (const chunk of { [Symbol.asyncIterator]: () => source }) {
+    const lineCount = lines.push(chunk);
+    const error = recordless.count({ bytes: chunk.length, lines: lineCount, pieces });
+    if (error !== null) {
+      // The source gets the error first, because only it knows the name of the file.
+      await source.throw?.(error);
+      throw error;
+    }
     if (pieces.length > 0) yield pieces.splice(0);
   }
   lines.end();
@@ -50,17 +61,21 @@ class LineSplitter {
     this.#json = new JsonSplitter(bytesMax, emit);
   }
 
-  push(chunk: Buffer): void {
+  /** Returns the number of lines that end in the chunk. */
+  push(chunk: Buffer): number {
     // Every carriage return ends a line, which is safe because JSON strings have no raw one. The empty line of a CRLF is ignored later.
     for (let at = chunk.indexOf(carriageReturn); at !== -1; at = chunk.indexOf(carriageReturn, at + 1))
       chunk[at] = lineFeed;
     let start = 0;
+    let lines = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {
       this.#add(chunk.subarray(start, end));
       this.#endLine({ complete: true });
       start = end + 1;
+      lines += 1;
     }
     this.#add(chunk.subarray(start));
+    return lines;
   }
 
   end(): void {
@@ -111,6 +126,7 @@ const closers: ReadonlyMap<number | undefined, number> = new Map([
   [0x5b, 0x5d],
 ]);
 
+/** Whether a line begins with `{` or `[` and ends with the matching bracket, so that it is probably whole JSON. */
 function isClosed(line: Buffer): boolean {
   return line.length > 2 && closers.get(line[0]) === line.at(-1);
 }

@@ -11,6 +11,15 @@ interface Format {
   readonly advice: string;
 }
 
+/** How the JSON of `review` begins, with and without a subcommand. */
+export const savedReportStart = /^\s*\{\s*"(?:rejections" ?: *\[|headline"|lock" ?: *\{\s*"lockKind")/;
+
+const kubernetesObjects: Format = {
+  pattern: /^[\t ]*(?:[{[][\t ]*)?"?(?:apiVersion|kind)"? ?:/m,
+  is: 'Kubernetes objects',
+  advice: '`lockwarden lint` reads policies, and `lockwarden test` their tests',
+};
+
 /** The formats that can be recognised. The first match wins. */
 const formats: readonly Format[] = [
   {
@@ -34,10 +43,11 @@ const formats: readonly Format[] = [
     advice: '`lockwarden review` reads it',
   },
   {
-    pattern: /^[\t ]*(?:[{[][\t ]*)?"?(?:apiVersion|kind)"? ?:/m,
-    is: 'Kubernetes objects',
-    advice: '`lockwarden lint` reads policies, and `lockwarden test` their tests',
+    pattern: savedReportStart,
+    is: 'a report of `review`',
+    advice: '`lockwarden review` reads it',
   },
+  kubernetesObjects,
   {
     pattern: /^[^{\n]*[,;\t]"?(?:ObjectRef|RequestUri|protoPayload)\b/,
     is: 'a table of audit events that lacks columns',
@@ -59,6 +69,7 @@ const formats: readonly Format[] = [
  */
 const textMax = 4_096;
 
+export const longLinesMessage = 'its lines are longer than 20 MiB; write one record a line (`jq -c`)';
 export const emptyInputMessage = 'it is empty; check how it was saved';
 
 /** Tracks whether an input file has any log record of the expected kind, and otherwise guesses what the file is. */
@@ -81,9 +92,7 @@ export class WrongFormatDetector {
   get whyNothing(): string | null {
     if (this.#hasRecords) return null;
     if (this.#sample !== '') return looksLike(this.#sample, this.#expected);
-    return this.#hasLongLines
-      ? 'its lines are longer than 20 MiB; write one record a line (`jq -c`)'
-      : emptyInputMessage;
+    return this.#hasLongLines ? longLinesMessage : emptyInputMessage;
   }
 
   found(): void {
@@ -111,7 +120,7 @@ export function requireEmptyExport(files: readonly SourceFile[]): void {
   const names = files.map(({ name }) => `\`${name}\``).join(', ');
   const format = formatOf(files[0]?.text.slice(0, textMax) ?? '');
   const advice =
-    format === undefined || format.is === 'Kubernetes objects'
+    format === undefined || format === kubernetesObjects
       ? 'give files with a LockPolicy or ClusterLockPolicy'
       : `it looks like ${format.is}; ${format.advice}`;
   throw usageError(`there is no policy in ${names}: ${advice}`);

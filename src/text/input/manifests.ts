@@ -17,10 +17,17 @@ export interface Manifest {
 
 type ListFields = Record<'apiVersion' | 'kind' | 'items', unknown>;
 
+type FileContents = { readonly manifests: readonly Manifest[] } | { readonly faults: readonly YamlFault[] };
+
+/** What each file has. Several checks ask about the same file, and parsing it takes longer than they do. */
+const parsedFiles = new WeakMap<SourceFile, FileContents>();
+
 /** Reads the objects in a file, or returns its errors. Each List is replaced by its items. */
-export function readManifests(
-  file: SourceFile,
-): { manifests: Manifest[] } | { faults: readonly YamlFault[] } {
+export function readManifests(file: SourceFile): FileContents {
+  return parsedFiles.getOrInsertComputed(file, () => parseManifests(file));
+}
+
+function parseManifests(file: SourceFile): FileContents {
   const yaml = readYaml(file.text, 'kubectl');
   if ('faults' in yaml) return yaml;
   const manifests = yaml.documents.flatMap((document) => objectsOf(file.name, document));

@@ -63,12 +63,12 @@ export async function* sortNearlySorted(
   reach: number,
 ): AsyncGenerator<readonly string[], void, void> {
   let held: string[] = [];
-  let passed = '';
+  let lastYielded = '';
   for await (const batch of batches) {
     const lines = held.concat(batch).sort();
-    if ((lines[0] ?? passed) < passed) throw new LockwardenError('StorageFailed', changedWhileRead);
+    if ((lines[0] ?? lastYielded) < lastYielded) throw new LockwardenError('StorageFailed', changedWhileRead);
     held = lines.splice(Math.max(0, lines.length - reach));
-    passed = lines.at(-1) ?? passed;
+    lastYielded = lines.at(-1) ?? lastYielded;
     yield lines;
   }
   yield held;

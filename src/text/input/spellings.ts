@@ -18,7 +18,7 @@ const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/;
 const yearFirst =
   /^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(?:(Z|UTC|GMT)|(?:UTC|GMT)?([+-]\d\d):?(\d\d)?(?: [A-Z]{2,5})?)?$/i;
 /** The Azure portal's times, such as `3/1/2026, 1:05:09 PM`. Other dates that end with the year are ambiguous. */
-const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (\d\d?)(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
+const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (0?\d|1[0-2])(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
 
 /** Parses a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
 export function parseLooseTimestamp(value: unknown): NormalizedTimestamp | null {

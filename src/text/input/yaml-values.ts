@@ -1,20 +1,31 @@
 /** Converts a YAML syntax tree to values in one pass. The `yaml` library would search the document again for every alias. */
-import { isAlias, isMap, isScalar, isSeq, type Alias, type Node, type Scalar, type YAMLMap } from 'yaml';
+import {
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  type Alias,
+  type Node,
+  type Scalar,
+  type YAMLMap,
+  type YAMLSeq,
+} from 'yaml';
 import { isObject } from '../../core/locks/json.ts';
 import { parseKubectlScalar } from './kubectl-scalars.ts';
+import { overLimit, requireShallow } from './yaml-limits.ts';
 
 /** How unquoted scalars such as `yes`, and the merge key `<<`, are read. */
 export type YamlDialect = 'kubectl' | 'yaml-1.2';
 
 /** LIMIT: aliases may add this many values to a file, as in kubectl. More is a "billion laughs" attack or a mistake. */
-const aliasedMax = 1_200_000;
+export const aliasedMax = 1_200_000;
 /** LIMIT: a string counts as one more value per this many characters, so that aliases cannot multiply it without bound. */
 const charactersPerValue = 64;
 
 interface Anchored {
   readonly node: Node;
-  /** The node's value, with `size` as the number of values in it. Null while the node is being converted. */
-  result: { readonly value: unknown; readonly size: number } | null;
+  /** The node's value, with the number of values and of levels in it. Null while the node is being converted. */
+  result: { readonly value: unknown; readonly size: number; readonly levels: number } | null;
 }
 
 /** Converts the documents of one file to values, and limits how much their aliases may add. */
@@ -27,6 +38,9 @@ export class YamlConverter {
   /** `#size` counts the values so far, with aliases expanded. `#aliased` counts those that aliases have added. */
   #size = 0;
   #aliased = 0;
+  /** How many maps and lists are around the current node, and the most that were around a value within it, with aliases expanded. */
+  #depth = 0;
+  #deepest = 0;
 
   constructor(dialect: YamlDialect) {
     this.#dialect = dialect;
@@ -34,7 +48,7 @@ export class YamlConverter {
 
   /**
    * Converts one document. The errors are duplicate keys, invalid aliases and invalid merges.
-   * @throws Error if aliases expand too far
+   * @throws Error if aliases expand too far or too deep
    */
   convert(contents: unknown): { value: unknown; errors: readonly [node: unknown, message: string][] } {
     this.#anchors.clear();
@@ -49,11 +63,23 @@ export class YamlConverter {
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, anchored);
     const before = this.#size;
     this.#size += 1;
-    let value: unknown;
-    if (isScalar(node)) value = this.#scalarOf(node);
-    else value = isMap(node) ? this.#objectOf(node) : node.items.map((item) => this.#valueOf(item));
-    anchored.result = { value, size: this.#size - before };
+    const { value, levels } = isScalar(node)
+      ? { value: this.#scalarOf(node), levels: 0 }
+      : this.#collectionOf(node);
+    anchored.result = { value, size: this.#size - before, levels };
     return value;
+  }
+
+  #collectionOf(node: YAMLMap | YAMLSeq): { readonly value: unknown; readonly levels: number } {
+    const deepestBefore = this.#deepest;
+    this.#depth += 1;
+    this.#deepest = this.#depth;
+    const value = isMap(node) ? this.#objectOf(node) : node.items.map((item) => this.#valueOf(item));
+    requireShallow(this.#deepest);
+    this.#depth -= 1;
+    const levels = this.#deepest - this.#depth;
+    this.#deepest = Math.max(this.#deepest, deepestBefore);
+    return { value, levels };
   }
 
   #scalarOf({ value, source = '', type, tag }: Scalar): unknown {
@@ -76,8 +102,9 @@ export class YamlConverter {
     this.targets.set(alias, anchored.node);
     this.#size += anchored.result.size;
     this.#aliased += anchored.result.size;
+    this.#deepest = Math.max(this.#deepest, this.#depth + anchored.result.levels);
     if (this.#aliased > aliasedMax)
-      throw new Error('excessive alias count indicates a resource exhaustion attack');
+      throw overLimit(aliasedMax, 'values that come from aliases; use fewer of them');
     return anchored.result.value;
   }
 

@@ -1,8 +1,9 @@
 /** Parses YAML (and thus JSON) with source positions, so that errors have line numbers. */
-import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
+import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter } from 'yaml';
 import type { Document } from 'yaml';
 import { messageOf } from '../../runtime/errors.ts';
 import { findSpaceErrors } from './odd-spaces.ts';
+import { LimitedYamlParser, requireFewTokens, yamlFaultsMax } from './yaml-limits.ts';
 import { YamlConverter, type YamlDialect } from './yaml-values.ts';
 
 /** A position in a file. Both numbers start at 1. */
@@ -30,44 +31,51 @@ export interface YamlDocument {
   readonly placeOf: (path: FieldPath) => LineAndColumn;
 }
 
-/** LIMIT: many errors in a file usually have one cause, and the first few show it. */
-export const yamlFaultsMax = 20;
-
-/** The parser's options. Its check for duplicate keys takes minutes for a megabyte of keys, so those are detected later. */
-const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
+type YamlFile = { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly YamlFault[] };
 
 /** Parses the documents in a text, or returns its errors. It skips empty documents, and never throws. */
-export function readYaml(
-  text: string,
-  dialect: YamlDialect = 'yaml-1.2',
-): { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly YamlFault[] } {
+export function readYaml(text: string, dialect: YamlDialect = 'yaml-1.2'): YamlFile {
+  try {
+    requireFewTokens(text);
+    return parseFile(text, dialect);
+  } catch (error) {
+    return { faults: [{ line: 1, column: 1, message: firstLineUncapitalised(messageOf(error)) }] };
+  }
+}
+
+/** @throws Error if the file is over a limit */
+function parseFile(text: string, dialect: YamlDialect): YamlFile {
   const lines = new LineCounter();
   lines.lineStarts = [0, ...Array.from(text.matchAll(/\n/g), ({ index }) => index + 1)];
   const faults: YamlFault[] = [];
   const documents: YamlDocument[] = [];
+  const parser = new LimitedYamlParser();
   const values = new YamlConverter(dialect);
-  try {
-    for (const { start, part } of partsOf(text)) {
-      const place = (offset: number): LineAndColumn => placeAt(lines, start + offset);
-      const parsed: readonly Document[] = parseAllDocuments(part, options);
-      const spaces = findSpaceErrors(part, parsed);
-      for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
-      // After invalid whitespace, the parser's own errors only mislead.
-      if (spaces.length > 0) continue;
-      for (const document of parsed) {
-        for (const { pos, message } of document.errors)
-          faults.push({ ...place(pos[0]), message: firstLineUncapitalised(message) });
-        const { value, errors } = values.convert(document.contents);
-        for (const [node, message] of errors) faults.push({ ...place(offsetOf(node)), message });
-        if (value !== null)
-          documents.push({ value, placeOf: (path) => place(offsetAt(document, path, values)) });
-      }
+  for (const { start, part } of partsOf(text)) {
+    const place = (offset: number): LineAndColumn => placeAt(lines, start + offset);
+    const parsed = parser.parse(part);
+    const spaces = findSpaceErrors(part, parsed);
+    for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
+    // After invalid whitespace, the parser's own errors only mislead.
+    if (spaces.length > 0) continue;
+    for (const document of parsed) {
+      for (const { pos, message } of document.errors)
+        faults.push({ ...place(pos[0]), message: firstLineUncapitalised(message) });
+      const { value, errors } = values.convert(document.contents);
+      for (const [node, message] of errors) faults.push({ ...place(offsetOf(node)), message });
+      if (value !== null)
+        documents.push({ value, placeOf: (path) => place(offsetAt(document, path, values)) });
     }
-  } catch (error) {
-    faults.push({ line: 1, column: 1, message: firstLineUncapitalised(messageOf(error)) });
   }
-  return faults.length > 0 ? { faults: faults.slice(0, yamlFaultsMax) } : { documents };
+  if (faults.length === 0) return { documents };
+  const fence = text.search(/^(?:```|~~~)/m);
+  return {
+    faults:
+      fence === -1 ? faults.slice(0, yamlFaultsMax) : [{ ...placeAt(lines, fence), message: markdownFence }],
+  };
 }
+
+const markdownFence = 'this line marks a code block in Markdown; keep only the YAML between such lines';
 
 /** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is a single part. */
 function partsOf(text: string): readonly { readonly start: number; readonly part: string }[] {

@@ -1,7 +1,5 @@
-/**
- * Sends advised commands to the cluster that the user has asked about. They are found in the finished text, because some come from
- * replicas, which know no context. So write a command without these flags: in backticks, after a colon, or on a line of its own.
- */
+/** Prints the commands that lockwarden advises, so that they can be pasted, and reach the cluster that the user has asked about. */
+import type { Step } from '../../core/step.ts';
 import { quoteForShell } from './shell.ts';
 import { printable } from './text.ts';
 
@@ -10,101 +8,94 @@ export type AdviceTarget = Readonly<
   Partial<Record<'kubeconfig' | 'context' | 'ownNamespace', string | undefined>>
 >;
 
-/** The target of all advice. A process runs one command, so it has one target, as it has one standard output. */
-let target: AdviceTarget = {};
+/** What the user has named. A process runs one command, so it has one target, as it has one standard output. */
+let named: AdviceTarget = {};
+let reader: 'user' | 'anybody' = 'user';
 
-export function setAdviceTarget(next: AdviceTarget): void {
-  target = next;
+/** @param readBy `anybody` in a replica, which stores its advice for people who have other kubeconfigs */
+export function setAdviceTarget(target: AdviceTarget, readBy: typeof reader = 'user'): void {
+  named = target;
+  reader = readBy;
 }
 
 /** Stops adding a namespace to advice, for a `-n` that turns out not to name lockwarden's namespace. */
-export function forgetAdvisedNamespace(): void {
-  target = { ...target, ownNamespace: undefined };
+export function omitNamespaceFromAdvice(): void {
+  named = { ...named, ownNamespace: undefined };
 }
 
-const cluster = { kubeconfig: '--kubeconfig', context: '--context' };
+const clusterFlags = { kubeconfig: '--kubeconfig', context: '--context' };
 
-/** The words after which flags are inserted, and the names of those flags. The verbs tell a command from a sentence about its program. */
-const commands: readonly (readonly [RegExp, AdviceTarget])[] = [
+/** The subcommands of lockwarden that take flags for the target, and their names for those flags. */
+const subcommands: readonly (readonly [names: string, flags: AdviceTarget])[] = [
   [
-    /kubectl(?= (?:-n|annotate|api-resources|apply|auth|create|delete|describe|diff|drain|edit|get|label|logs|patch|rollout|scale|set|wait)\b)/,
-    cluster,
-  ],
-  [/helm(?= (?:-n|get|install|rollback|uninstall|upgrade)\b)/, { ...cluster, context: '--kube-context' }],
-  [
-    /lockwarden (?:certs (?:rotate|status)|install|render|resume|serve|status|suspend|uninstall)/,
-    { ...cluster, ownNamespace: '--namespace' },
+    'certs rotate, certs status, install, render, resume, serve, status, suspend, uninstall',
+    { ...clusterFlags, ownNamespace: '--namespace' },
   ],
   [
-    /lockwarden (?:diagnose|explain|locks|preflight|release|review(?: show| timeline)?|ui)/,
-    { ...cluster, ownNamespace: '--lockwarden-namespace' },
+    'diagnose, explain, locks, preflight, release, review, review show, review timeline, ui',
+    { ...clusterFlags, ownNamespace: '--lockwarden-namespace' },
   ],
-  [/lockwarden (?:fence(?: prove| suggest)?|test --cluster)/, cluster],
-  [/lockwarden (?:lint|replay)/, { ownNamespace: '--lockwarden-namespace' }],
+  ['fence, fence prove, fence suggest, test --cluster', clusterFlags],
+  ['lint, replay', { ownNamespace: '--lockwarden-namespace' }],
 ];
 
-const opening = /(?<=(?:^ *|[`(]|[:;|&] |\b[Rr]un |\| xargs -I POD )(?:\p{Cc}\[\d+m)?)/u;
+const flagsByCommand = new Map<string, AdviceTarget>([
+  ['kubectl', clusterFlags],
+  ['helm', { ...clusterFlags, context: '--kube-context' }],
+  ...subcommands.flatMap(([names, flags]) =>
+    names.split(', ').map((name) => [`lockwarden ${name}`, flags] as const),
+  ),
+]);
 
-/** A pattern that matches the start of an advised command. It needs the flag `u`, and its first lookahead is only for speed. */
-export const commandStart = `(?=kubectl |helm |lockwarden )${opening.source}(?:${commands.map(([{ source }]) => `(${source})`).join('|')})(?![\\w-])`;
+/** The words with which advised commands begin. */
+export const commandNames: readonly string[] = [...flagsByCommand.keys()];
 
-/** Patterns of data that may contain a command, but is no advice. */
-const embeddedData = [
-  // A quoted argument, such as a patch.
-  /(?<=[ =])'(?:'\\['\\]'|,\n|[^'\n])*'/,
-  // A policy with its comments.
-  /^# .*|^apiVersion: .*(?:\n(?:kind:|metadata:|spec:| |\n+ {4}).*)*/,
-  // The first cell of a table's row.
-  /^(?:[\w./…-]+ ){2,} +(?![ #])/,
-  // A holder's name, or the reason for a release or a suspension.
-  /(?:\b(?:as|by|[Hh]older|identity|is|was|hand:?|reason:|resumes:)|\dZ:)\s+\(?`[^`\n]*`|`[^`\n]*`(?=\s+(?:as|had|held|holds|took)\s)/,
-];
-const dataOrCommand = new RegExp(
-  [...embeddedData.map(({ source }) => source), `${commandStart}(?=([^\`;|\\n]*))`].join('|'),
-  'gmu',
-);
+/** Quotes a step for the shell, and inserts the target's flags, such as `--context`, after its program and subcommand. */
+export function formatStep(step: Step, readBy = reader): string {
+  // The command is the program with up to two words of a known subcommand, as in `lockwarden certs rotate`.
+  const length = [3, 2].find((count) => flagsByCommand.has(step.slice(0, count).join(' '))) ?? 1;
+  const command = step.slice(0, length).join(' ');
+  const args = step.slice(length);
+  const names = readBy === 'user' ? (flagsByCommand.get(command) ?? {}) : {};
+  const hasNamespace = names.ownNamespace === '--namespace' && args.includes('-n');
+  return printable([command, ...flagsFor(hasNamespace ? clusterFlags : names), ...args.map(quote)].join(' '));
+}
 
-/** Marks the user's words in the note about a release as data. */
-export function quoteReleaseReason(note: string): string {
-  return note.replace(
-    /(?<= freed it by hand: ).+?(?= \(it was held by [^ ]*$|$)/,
-    (reason) => `\`${reason.replaceAll('`', "'")}\``,
+function quote(argument: string): string {
+  return /^-[a-zA-Z]?$|^--[\w=,./:-]+$/.test(argument) ? argument : quoteForShell(argument);
+}
+
+function flagsFor(names: AdviceTarget): readonly string[] {
+  return (['kubeconfig', 'context', 'ownNamespace'] as const).flatMap((key) =>
+    names[key] && named[key] ? `${names[key]}=${quoteForShell(named[key])}` : [],
   );
 }
 
-/** Inserts the target's flags, such as `--context`, into the commands that a text advises. Applying it twice changes nothing more. */
-export function addressAdvice(text: string): string {
-  return text.replace(dataOrCommand, (found, ...groups: readonly (string | undefined)[]) => {
-    const names = commands.find((_, index) => groups[index] !== undefined)?.[1];
-    const rest = groups[commands.length] ?? '';
-    if (names === undefined || /^ --(?:help|kubeconfig|context|lockwarden-namespace)\b/.test(rest))
-      return found;
-    const hasNamespace = names.ownNamespace === '--namespace' && / (?:-n |--namespace)/.test(rest);
-    return found + flagsFor(hasNamespace ? cluster : names);
-  });
-}
+type Values = readonly (string | readonly string[])[];
 
-/** The target's flags, under the names that one command has for them. Each begins with a space. */
-function flagsFor(names: AdviceTarget): string {
-  return (['kubeconfig', 'context', 'ownNamespace'] as const)
-    .map((key) =>
-      names[key] && target[key] ? ` ${names[key]}=${printable(quoteForShell(target[key]))}` : '',
-    )
-    .join('');
-}
-
-const dataKey = /(?:holders?|identity|reason|policy|policies|value)$/i;
-/** The keys of a report whose values may be commands. Under any other key, a text that begins like a command is somebody's name. */
-const commandKey = /(?:advice|commands?|lines|next|remedy)$/i;
-
-/** Applies `addressAdvice` to the strings of a report in JSON or YAML. Kubernetes objects and log records in it stay as they are. */
-export function addressAdviceIn(data: unknown, key = ''): unknown {
-  if (Object.values(target).every((each) => each === undefined)) return data;
-  if (typeof data === 'string') {
-    const isName = /^(?:kubectl|helm|lockwarden) [^:`]*$/.test(data) && !commandKey.test(key);
-    return isName || dataKey.test(key) ? data : addressAdvice(data);
+/**
+ * Formats the step that a template spells, such as shellStep`kubectl -n ${namespace} get pods`. Only the template's own spaces separate
+ * arguments, so a value stays within one. A list gives one for each item. Call it in a function: no target is known while modules load.
+ */
+export function shellStep(template: TemplateStringsArray, ...values: Values): string {
+  // Null is an argument that nothing has begun. An empty value does begin one, or its flag would take the next argument.
+  const words: (string | null)[] = [null];
+  const literal = (text: string) => text.split(' ').map((word) => (word === '' ? null : word));
+  const pieces = template.flatMap((text, index) => [literal(text), [values[index] ?? []].flat()]);
+  for (const [first = null, ...others] of pieces) {
+    if (first !== null) words.push(`${words.pop() ?? ''}${first}`);
+    words.push(...others);
   }
-  if (Array.isArray(data)) return data.map((each) => addressAdviceIn(each, key));
-  if (typeof data !== 'object' || data === null || 'apiVersion' in data || 'reviewUid' in data) return data;
-  return Object.fromEntries(Object.entries(data).map(([name, each]) => [name, addressAdviceIn(each, name)]));
+  return formatStep(words.filter((word) => word !== null));
+}
+
+/** Like `shellStep`, in backticks, for the middle of a sentence. */
+export function inlineStep(template: TemplateStringsArray, ...values: Values): string {
+  return `\`${shellStep(template, ...values)}\``;
+}
+
+/** The sentence that follows a quoted answer of the webhook, which knows no context. There is none if the user has named no cluster. */
+export function quotedStepNote(): readonly string[] {
+  const flags = printable(flagsFor(clusterFlags).join(' '));
+  return flags === '' ? [] : [`If you run a command from such a message, add \`${flags}\`.`];
 }

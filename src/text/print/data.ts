@@ -4,18 +4,15 @@
  */
 import { Document, visit } from 'yaml';
 import { parseKubectlScalar } from '../input/kubectl-scalars.ts';
-import { addressAdviceIn } from './advice.ts';
 
 export type DataFormat = 'json' | 'yaml';
 
-export function formatData(report: unknown, format: DataFormat): string {
-  const data = addressAdviceIn(report);
+export function formatData(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data, 2)}\n` : formatAsYaml(data);
 }
 
 /** Formats one item of streamed output, as with `--watch`. */
-export function formatStreamItem(report: unknown, format: DataFormat): string {
-  const data = addressAdviceIn(report);
+export function formatStreamItem(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data)}\n` : `---\n${formatAsYaml(data)}`;
 }
 

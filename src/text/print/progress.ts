@@ -1,14 +1,10 @@
 /** Shows progress messages for long tasks, on a terminal or in redirected output such as a CI log. */
 import { systemClock } from '../../runtime/clock.ts';
 import { printable } from './text.ts';
+import type { TextOutputStream } from './terminal.ts';
 
 /** Shows one progress message. `line` has no line ending. */
 export type ProgressSink = (line: string) => void;
-
-export interface ProgressStream {
-  readonly isTTY?: boolean | undefined;
-  write(text: string): unknown;
-}
 
 /** LIMIT: shows that a task of five minutes is alive, without filling a screen. */
 const logIntervalMs = 15_000;
@@ -27,7 +23,7 @@ export interface ProgressPrinter {
  * Creates a printer of progress for a stream. On a terminal, a message that extends the current line's first message overwrites that line,
  * for example to add the elapsed time. Elsewhere, each message gets its own line.
  */
-export function showProgress(stream: ProgressStream): ProgressPrinter {
+export function showProgress(stream: TextOutputStream): ProgressPrinter {
   if (stream.isTTY !== true) {
     return {
       progress: (line) => stream.write(`${printable(line)}\n`),

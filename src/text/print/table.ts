@@ -1,6 +1,7 @@
 /** The text table of all commands, with aligned columns that fit the terminal. */
 import { printable } from './text.ts';
 import { createTextStyler, type TextStyler, type TextStyle } from './terminal.ts';
+import { textWidth, truncateEnd, truncateMiddle } from './width.ts';
 
 export type Column<Row> = readonly [
   title: string,
@@ -10,7 +11,7 @@ export type Column<Row> = readonly [
 
 export interface TableOptions {
   readonly colour?: boolean;
-  /** The longest text of a cell. A longer one is cut off with an ellipsis. */
+  /** The most columns of a cell. A wider one is cut off with an ellipsis. */
   readonly textMax?: number;
   readonly fit?: Fit | undefined;
 }
@@ -40,6 +41,12 @@ const widthMax = 60;
  */
 const shortenedMin = 14;
 const gap = '  ';
+/** LIMIT: an emoji of a family has eleven UTF-16 units in two columns. More are a pile of accents, which is cut like any long text. */
+const unitsPerColumnMax = 8;
+
+function cellText(untrusted: string, width: number): string {
+  return truncateEnd(printable(untrusted, width * unitsPerColumnMax), width);
+}
 
 /** Formats rows as a text table. It escapes control characters itself, so cells may contain untrusted text. */
 export class Table<Row> {
@@ -72,16 +79,18 @@ export class Table<Row> {
     const isFirst = this.#widths.length === 0;
     const lines = rows.map((row) =>
       this.#columns.map(([title, text, style]) => ({
-        text: printable(text(row), this.#mayShorten(title) ? Infinity : this.#textMax),
+        text: cellText(text(row), this.#mayShorten(title) ? Infinity : this.#textMax),
         style: style?.(row) ?? null,
       })),
     );
     if (isFirst) lines.unshift(this.#columns.map(([text]) => ({ text, style: 'bold' })));
     for (const cells of lines) {
       for (const [column, { text }] of cells.entries())
-        this.#widths[column] = Math.max(this.#widths[column] ?? 0, Math.min(widthMax, text.length));
+        this.#widths[column] = Math.max(this.#widths[column] ?? 0, Math.min(widthMax, textWidth(text)));
     }
-    if (!this.#narrow() && isFirst && this.#omitColumn()) return this.print(rows);
+    const fits = this.#narrow();
+    const omitted = !fits && isFirst ? this.#nextToOmit() : undefined;
+    if (omitted !== undefined) return this.#printWithout(omitted, rows);
     return lines.map((cells) => this.#line(cells)).join('');
   }
 
@@ -105,30 +114,24 @@ export class Table<Row> {
     return true;
   }
 
-  /** Drops the next column that may be omitted. False if none is left. */
-  #omitColumn(): boolean {
-    const omitted = this.#fit?.omit?.find((each) => this.#columns.some(([title]) => title === each));
-    if (omitted === undefined) return false;
+  /** The title of the next column that may be omitted. Undefined if none is left. */
+  #nextToOmit(): string | undefined {
+    return this.#fit?.omit?.find((each) => this.#columns.some(([title]) => title === each));
+  }
+
+  #printWithout(omitted: string, rows: readonly Row[]): string {
     this.#columns = this.#columns.filter(([title]) => title !== omitted);
     this.#widths.length = 0;
-    return true;
+    return this.print(rows);
   }
 
   #line(cells: readonly Cell[]): string {
     const padded = cells.map(({ text: whole, style }, column) => {
       const width = this.#widths[column] ?? 0;
       const text = this.#mayShorten(this.#columns[column]?.[0]) ? truncateMiddle(whole, width) : whole;
-      // Computed before colouring, because colour codes take up characters but no width.
-      const padding = ''.padEnd(width - text.length);
+      const padding = ''.padEnd(width - textWidth(text));
       return `${style === null ? text : this.#paint(style, text)}${padding}`;
     });
     return `${padded.join(gap).trimEnd()}\n`;
   }
-}
-
-/** Shortens a text by cutting out its middle, because generated names, such as those of pods, differ at the end. */
-export function truncateMiddle(text: string, width: number): string {
-  if (text.length <= width) return text;
-  const endLength = Math.floor((width - 1) / 2);
-  return `${text.slice(0, width - 1 - endLength)}…${text.slice(-endLength)}`.toWellFormed();
 }

@@ -22,6 +22,15 @@ export function terminalWidth({ columns = 0 }: Pick<TextOutputStream, 'columns'>
   return columns > 0 ? columns : usualWidth;
 }
 
+export interface TerminalLook {
+  readonly colour: boolean;
+  readonly width: number;
+}
+
+export function terminalLook(stdout: TextOutputStream, env: NodeJS.ProcessEnv): TerminalLook {
+  return { colour: supportsColour(stdout, env), width: terminalWidth(stdout) };
+}
+
 /** The terminal's width, or Infinity for a pipe or a file. It is for tables that people search with grep, whose cells must stay whole. */
 export function terminalWidthOrInfinity(stream: Pick<TextOutputStream, 'columns'>): number {
   return stream.columns === undefined ? Infinity : terminalWidth(stream);

@@ -6,10 +6,10 @@
  */
 export function printable(text: string, maxLength = Infinity): string {
   // Cut first, so that an attacker cannot have a megabyte of control characters escaped only to be dropped.
-  const shown = escape(text.length > maxLength ? text.slice(0, maxLength) : text);
+  const shown = escape(text.length > maxLength ? text.slice(0, maxLength + 2) : text);
   return text.length <= maxLength && shown.length <= maxLength
     ? shown
-    : `${shown.slice(0, maxLength - 1).toWellFormed()}…`;
+    : `${shown.slice(0, maxLength - 1).replace(unfinishedCharacter, '')}…`;
 }
 
 /** Escapes each line of a text with `printable`. Later lines get the prefix `|`, so that a CI system cannot read them as commands. */
@@ -28,8 +28,15 @@ export function escapeCiCommands(line: string): string {
   return line.replace(/^(\s*):(?=:)/, '$1\\u{3a}').replaceAll(/(?<=#)#(?=(?:vso)?\[)/g, '\\u{23}');
 }
 
-/** The characters to escape. \p{C} does not include the separators U+2028 and U+2029. */
-const unreadable = /[\p{C}\u2028\u2029]/gu;
+/**
+ * The characters to escape. \p{C} does not include the separators U+2028 and U+2029. The joiner U+200D stays between two parts of an emoji,
+ * where it hides nothing.
+ */
+const unreadable =
+  /(?!(?<=\p{Extended_Pictographic}[\ufe0f\p{Emoji_Modifier}]?)\u200d\p{Extended_Pictographic})[\p{C}\u2028\u2029]/gu;
+
+/** What a cut can leave of a character: half of a surrogate pair, or a joiner. */
+const unfinishedCharacter = /\u200d?\p{Surrogate}$|\u200d$/u;
 
 /** Matches a text that needs no escaping, as nearly all do. This test is ten times as fast as the search. */
 const plain = /^[ -~’…]*$/;

@@ -133,8 +133,8 @@ export class CanaryLeaseClient {
       };
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      // Two errors are proofs too: earlier releases reject the theft instead of warning, and another webhook may reject what lockwarden
-      // allowed with its warning.
+      // Two errors are proofs too: lockwarden rejects one of the canary's thieves outright, and another webhook may reject what
+      // lockwarden allowed with its warning.
       const isProof = isCanaryRejection(error) || hasWouldRejectWarning(error.warnings);
       const outcome = isProof ? 'proven' : canaryFailureOf(error);
       if (outcome !== 'proven' && !isWebhookFault(outcome)) throw error;

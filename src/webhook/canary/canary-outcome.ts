@@ -1,18 +1,20 @@
 /**
- * Classifies the API server's response to a dry-run theft of the canary, and suggests a remedy for each failure. Pure.
+ * Classifies the API server's response to a dry-run theft of the canary (`canary-lease.ts`), and suggests remedies. Pure.
  *
  * SOURCE: test/integration/canary.test.ts gets most of these messages from an API server. Those that need a cluster network come from
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's packages net and
- * net/http. EKS's is that of https://github.com/kyverno/kyverno/issues/10699.
+ * net/http. EKS's is that of https://github.com/kyverno/kyverno/issues/10699, and those of tunnels are from
+ * https://github.com/cert-manager/cert-manager/issues/6457 and https://github.com/bitnami/charts/issues/15094.
  */
 import { KubeError } from '../../kube-client/errors.ts';
 import { canaryWebhookName, causeWebhookName } from '../registration/webhook-configuration.ts';
 import { canaryWarning } from '../../core/names/canary.ts';
-import { reinstallAdvice } from '../../runtime/reinstall.ts';
+import { reinstallAdvice } from '../../text/print/reinstall.ts';
 
 /** Advice for each reason why an attempt can fail. */
 export const canaryRemedies = {
-  allowed: `the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration \`lockwarden\`, and if it is missing, ${reinstallAdvice()}`,
+  allowed:
+    'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`',
   untrusted:
     'the API server does not trust the certificate that answers; look at the caBundle of the ValidatingWebhookConfiguration `lockwarden`, and at who else may answer at its address',
   noClientCertificate:
@@ -27,7 +29,9 @@ export const canaryRemedies = {
   addressNotAllowed:
     'the API server may not call the pods’ addresses, as on EKS with an overlay network of Calico or Cilium; there, install lockwarden with the component `host-network`',
   proxy:
-    'a proxy seems to be between the API server and lockwarden; if the API server has HTTPS_PROXY set, add `.svc` (or the host of the registered URL) to its NO_PROXY',
+    'a proxy seems to be between the API server and lockwarden; if the API server has HTTPS_PROXY set, add `.svc` and the address range of Services (or the host of the registered URL) to its NO_PROXY',
+  tunnel:
+    'the API server’s tunnel to the nodes fails; look at its agents, such as the konnectivity pods of kube-system, and for a NetworkPolicy that rejects their calls',
   withdrawn:
     'the leader has withdrawn the webhook because calls timed out, and puts it back within seconds once they arrive; if this lasts, look at the leader’s log',
   callFailed: 'the API server could not call lockwarden',
@@ -53,6 +57,7 @@ export function causeToRepair(cause: string, detail = ''): string {
 
 /** The advice for a cause. An unknown cause, which a newer release has stored, gets a generic text. */
 export function canaryRemedyFor(cause: string): string {
+  if (cause === 'allowed') return `${canaryRemedies.allowed}, and if it is missing, ${reinstallAdvice()}`;
   return Object.entries(canaryRemedies).find(([known]) => known === cause)?.[1] ?? canaryRemedies.callFailed;
 }
 
@@ -64,6 +69,7 @@ export interface CanaryCheckFailure {
   /** Set if the API server itself is in trouble: its `Retry-After`, and whether it did not answer at all. */
   readonly retryAfterMs?: number;
   readonly isStalled?: boolean;
+  readonly isTokenRejected?: true;
 }
 
 const asPattern = (name: string): string => name.replaceAll('.', String.raw`\.`);
@@ -86,6 +92,7 @@ const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] 
   [/service "[^"]*" not found/u, 'noService'],
   [/no endpoints available|no service port .* found|endpoints "[^"]*" not found/u, 'noEndpoints'],
   [/Address is not allowed/u, 'addressNotAllowed'],
+  [/No agent available|proxy error from \S+ while dialing /u, 'tunnel'],
   [proxyRejects, 'proxy'],
   [/connection refused|no route to host|network is unreachable|no such host/u, 'refused'],
   [/context deadline exceeded|i\/o timeout|Client\.Timeout|TLS handshake timeout/u, 'timeout'],
@@ -120,6 +127,7 @@ export function canaryFailureOf(error: unknown): CanaryCheckFailure {
   if (rejectedByCanary.test(detail)) return { cause: 'judgedWrongly', detail };
   if (canaryNotCalled.test(detail))
     return { cause: callFailures.find(([pattern]) => pattern.test(detail))?.[1] ?? 'callFailed', detail };
+  if (error.status === 401) return { cause: 'notPossible', detail, isTokenRejected: true };
   return { cause: unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', detail };
 }
 
@@ -129,7 +137,10 @@ export function webhookCallFailureOf(error: unknown): CanaryCheckFailure | null 
   return canaryNotCalled.test(error.message) ? canaryFailureOf(error) : null;
 }
 
-/** What each outcome shows about the way from an API server to the replicas. A doubt counts as `reached`, which keeps protection on. */
+/**
+ * For each outcome, the method of `Reachability` that records it; null if it says nothing about the way from an API server to the replicas.
+ * A doubt counts as `reached`, which keeps protection on.
+ */
 export const reachByOutcome = {
   proven: 'reached',
   allowed: 'reached',
@@ -143,6 +154,7 @@ export const reachByOutcome = {
   refused: 'failed',
   addressNotAllowed: 'failed',
   proxy: 'failed',
+  tunnel: 'failed',
   callFailed: 'failed',
   unreachable: null,
   notPossible: null,

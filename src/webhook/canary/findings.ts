@@ -1,8 +1,8 @@
 /**
- * What a replica's probes show: which API servers call the webhook, whether their clocks differ, and whether its Lease watch lags. Pure.
+ * Sums up the probes of `prober.ts`: which API servers call the webhook, whether their clocks differ, and if the Lease watch lags. Pure.
  */
 import type { ApiServerReport } from '../heartbeat/server-report.ts';
-import { clockSkewOf } from './canary-path.ts';
+import { clockSkewOf } from './probe-connection.ts';
 import {
   isSuspectedServer,
   probeRoundIntervalMs,

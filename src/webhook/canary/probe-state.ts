@@ -1,5 +1,5 @@
 /**
- * What a replica has learned from its probes, and the pure function that updates it. Times are on the monotonic clock.
+ * What a replica has learned from its probes (`prober.ts`), and the pure function that updates it. Times are on the monotonic clock.
  *
  * Servers are tracked by connection, because some providers give all their API servers the same name. Two connections count as one server
  * unless their names, clocks or results differ.
@@ -13,7 +13,7 @@ import {
   proofsToBlameOther,
   clockSkewOf,
   type CanaryProbeResult,
-} from './canary-path.ts';
+} from './probe-connection.ts';
 import { trackedApiServersMax } from './listed-servers.ts';
 
 /** The response to a probe, or to a request for the server's name and time. */
@@ -68,6 +68,7 @@ export interface ProbeState {
   readonly provenAt: number;
   /** The range of all clock offsets, and bounds on the largest difference. Null while that is within the tolerance. */
   readonly spread: { readonly offsetMs: Interval; readonly skewMs: Interval } | null;
+  /** The resource version of lockwarden's own Lease in the watch, and since when the watch has shown it. */
   readonly shown: { readonly version: ResourceVersion; readonly since: number };
   /** A version that a direct read has returned but the watch has not delivered. Null if the watch is current. */
   readonly awaited: ProbeState['shown'] | null;
@@ -137,8 +138,10 @@ export function provenServers({ servers, at }: ProbeState): readonly ProbedApiSe
 function afterAnswer(view: ProbeState, answer: ProbeResponse): ProbeState {
   const { connection, address, name, outcome, sentAt } = answer;
   const others = provenServers(view).filter((each) => each.connection !== connection);
+  // A connection through a load balancer may now lead to another server, which shows in a different name.
+  const mustMatchName = name !== null && address === null;
   const known = view.servers.find(
-    (each) => each.connection === connection && (name === null || address !== null || each.name === name),
+    (each) => each.connection === connection && (!mustMatchName || each.name === name),
   );
   const server = afterOutcome(afterClock(known, answer), answer, others);
   const raisesSuspicion = server?.failures === 1 && !view.servers.some(isSuspectedServer);
@@ -147,18 +150,19 @@ function afterAnswer(view: ProbeState, answer: ProbeResponse): ProbeState {
     const hasAnswered = each === known && server !== undefined;
     return hasAnswered ? server : { ...each, connection: null };
   };
-  const servers = view.servers
-    .map(updated)
-    .concat(known === undefined ? (server ?? []) : [])
-    .map((each) => (raisesSuspicion ? { ...each, proofs: 0 } : each));
+  const added = known === undefined && server !== undefined ? [server] : [];
+  const servers = [...view.servers.map(updated), ...added].map((each) =>
+    raisesSuspicion ? { ...each, proofs: 0 } : each,
+  );
+  const isAnyFailing = view.servers.some(({ failures }) => failures > 0);
   const concernsOneServer = others.some(
-    (each) => each.name !== name || each.address !== address || view.servers.some((it) => it.failures > 0),
+    (each) => each.name !== name || each.address !== address || isAnyFailing,
   );
   const isGeneralFailure = typeof outcome === 'object' && sentAt > view.provenAt && !concernsOneServer;
   const isLatest = outcome === 'proven' || isGeneralFailure;
   return {
     ...view,
-    servers: merged(servers).slice(0, trackedApiServersMax),
+    servers: withoutDuplicates(servers).slice(0, trackedApiServersMax),
     latest: isLatest ? answer : view.latest,
     provenAt: outcome === 'proven' ? Math.max(view.provenAt, sentAt) : view.provenAt,
   };
@@ -207,17 +211,17 @@ function afterOutcome(
  * Of several connections to one server, keeps that to its own address, or else the oldest. A failing connection is never replaced by a
  * working one.
  */
-function merged(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[] {
+function withoutDuplicates(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[] {
   const rank = ({ address, connection }: ProbedApiServer): number =>
     Number(address === null) + Number(connection === null);
   const kept: ProbedApiServer[] = [];
   for (const server of servers.toSorted((a, b) => rank(a) - rank(b))) {
-    const twin = kept.find((each) => server.address === null && isTwin(each, server));
-    if (twin === undefined) kept.push(server);
+    const same = kept.find((each) => server.address === null && isSameServer(each, server));
+    if (same === undefined) kept.push(server);
     else {
-      const { outcome, provenAt } = server.provenAt > twin.provenAt ? server : twin;
-      kept[kept.indexOf(twin)] = {
-        ...(narrowed(twin, server.offsetMs, server.answeredAt) ?? twin),
+      const { outcome, provenAt } = server.provenAt > same.provenAt ? server : same;
+      kept[kept.indexOf(same)] = {
+        ...(narrowed(same, server.offsetMs, server.answeredAt) ?? same),
         outcome,
         provenAt,
       };
@@ -226,7 +230,7 @@ function merged(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[]
   return kept;
 }
 
-function isTwin(kept: ProbedApiServer, other: ProbedApiServer): boolean {
+function isSameServer(kept: ProbedApiServer, other: ProbedApiServer): boolean {
   if (kept.name !== other.name) return false;
   // A blamed server stays after its connection is lost, until a new connection to that name has a result of its own.
   if (other.connection === null)

@@ -1,14 +1,13 @@
 /**
- * Probes each API server to learn whether it calls the webhook, what its clock says, and whether this replica's Lease watch is behind
- * (docs/development/decisions/0008-canary.md). Each response is processed as it arrives, so a slow server cannot delay the heartbeat.
+ * Probes each API server, by trying to steal the canary Lease in a dry run (docs/development/decisions/0008-canary.md). That shows whether
+ * the server calls the webhook, and what its clock says. The same loop checks whether this replica's Lease watch is behind. Each response
+ * is processed as it arrives, so a slow server cannot delay the heartbeat, the Lease that says that the webhook works.
  */
-import { credentialsRejected } from '../../kube-client/errors.ts';
-import { KubeError } from '../../kube-client/errors.ts';
+import { credentialsRejected, KubeError } from '../../kube-client/errors.ts';
 import type { Endpoints } from '../../kube-client/objects.ts';
 import { Loop } from '../../runtime/loop.ts';
 import type { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
 import { reconnectReason } from '../../kube-client/watch.ts';
-import { skipsCanaryWhileSuspended } from '../registration/webhook-configuration.ts';
 import type { HeartbeatRenewer } from '../heartbeat/heartbeat.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import { worseServerReport, type ApiServerReport } from '../heartbeat/server-report.ts';
@@ -18,11 +17,10 @@ import {
   isFailedWebhookCall,
   proofsToBlameOther,
   type CanaryProbeResult,
-} from './canary-path.ts';
-import { CachedCanaryLease } from './canary-kept.ts';
+} from './probe-connection.ts';
+import { CachedCanaryLease } from './cached-canary.ts';
 import { ownElectionLeaseName } from '../replica/names.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
-import type { WebhookWatch } from '../replica/webhook-watch.ts';
 import type { WebhookWriter } from '../replica/webhook-writer.ts';
 import { ProbeResultReporter } from './result-reporter.ts';
 import {
@@ -58,10 +56,9 @@ interface Options extends PickDependencies<
   'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
 > {
   readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'isWithdrawn'>;
-  readonly webhookWatch: Pick<WebhookWatch, 'configuration'>;
   readonly heartbeat: Pick<
     HeartbeatRenewer,
-    'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'
+    'proven' | 'failed' | 'setOwnReport' | 'isInDoubt' | 'report'
   > | null;
 }
 
@@ -92,8 +89,8 @@ const quickMoves = 6;
 export class ApiServerProber {
   readonly #options: Options;
   readonly #canary: CachedCanaryLease;
-  readonly #announcer: ProbeResultReporter;
-  readonly #listed: SingleObjectWatch<Endpoints>;
+  readonly #reporter: ProbeResultReporter;
+  readonly #endpoints: SingleObjectWatch<Endpoints>;
   readonly #loop: Loop;
   readonly #stopping = new AbortController();
   readonly #connections = new Map<number, ProbeConnection>();
@@ -111,8 +108,8 @@ export class ApiServerProber {
   constructor(options: Options) {
     this.#options = options;
     this.#canary = new CachedCanaryLease(options);
-    this.#announcer = new ProbeResultReporter(options);
-    this.#listed = watchApiServerEndpoints(options);
+    this.#reporter = new ProbeResultReporter(options);
+    this.#endpoints = watchApiServerEndpoints(options);
     const check = () => Promise.resolve(this.#tick());
     const onError = (error: unknown) => options.logger.error({ err: error }, 'API servers not surveyed');
     this.#loop = new Loop({ check, onError, sleep: options.sleep });
@@ -120,7 +117,7 @@ export class ApiServerProber {
 
   /** The report on the API servers: this replica's own or another replica's, whichever is worse. */
   get servers(): ApiServerReport | null {
-    return worseServerReport(this.#report, this.#options.heartbeat?.report ?? null);
+    return worseServerReport(this.#ownReport, this.#options.heartbeat?.report ?? null);
   }
 
   get addresses(): readonly string[] {
@@ -138,7 +135,7 @@ export class ApiServerProber {
     if (hasUncalledServer || hasLatestFailed) return false;
     // If this process was paused, its last probe may be very old.
     const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < proofValidMs;
-    return (outcome === 'proven' && isRecent) || null;
+    return outcome === 'proven' && isRecent ? true : null;
   }
 
   /** Starts the probe loop. Until the webhook is registered, the loop only asks the API servers for their time. */
@@ -148,7 +145,7 @@ export class ApiServerProber {
       if (this.#stopping.signal.aborted) return;
       this.#isRegistered = true;
       this.#ticks = 0;
-      this.#listed.start();
+      this.#endpoints.start();
       this.#loop.wake();
     });
     this.#loop.start();
@@ -156,12 +153,12 @@ export class ApiServerProber {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await Promise.all([this.#loop.stop(), this.#listed.stop(), ...this.#busy.values()]);
+    await Promise.all([this.#loop.stop(), this.#endpoints.stop(), ...this.#busy.values()]);
     for (const connection of this.#connections.values()) connection.close();
   }
 
   /** This replica's own report. Null while no server is proven to call the webhook; the heartbeat then expires by itself. */
-  get #report(): ApiServerReport | null {
+  get #ownReport(): ApiServerReport | null {
     const { at, provenAt, servers } = this.#view;
     return at - provenAt < proofValidMs && servers.length > 0 ? summarizeProbes(this.#view) : null;
   }
@@ -169,11 +166,11 @@ export class ApiServerProber {
   #tick(): number {
     const { config, memories, clock, heartbeat } = this.#options;
     const at = clock.monotonicMs();
-    const name = config.standIn ? heartbeatLeaseName : ownElectionLeaseName;
+    const ownLease = config.standIn ? heartbeatLeaseName : ownElectionLeaseName;
     const shown =
-      memories.shown({ kind: 'Lease', namespace: config.namespace, name }, at)?.state.version ?? 0;
+      memories.shown({ kind: 'Lease', namespace: config.namespace, name: ownLease }, at)?.state.version ?? 0;
     const listedBefore = this.#view.listed;
-    this.#apply({ kind: 'tick', at, listed: apiServerAddressesOf(this.#listed.object), shown });
+    this.#apply({ kind: 'tick', at, listed: apiServerAddressesOf(this.#endpoints.object), shown });
     this.#closeUnused();
     const { outcome, at: answeredAt = 0 } = this.#view.latest ?? {};
     const failure = typeof outcome === 'object' ? outcome : null;
@@ -182,20 +179,20 @@ export class ApiServerProber {
     const beginsRound = Number.isInteger(round);
     this.#ticks += 1;
     // No extra probes follow throttling, a server error or a timeout, so that a struggling API server gets no more than a healthy one.
-    const isInDoubt = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
+    const wantsExtraProbe = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
     if (beginsRound || hasUnconfirmedFailure(this.#view) || hasUnconfirmedSkew(this.#view)) this.#probeAll();
-    else if (isInDoubt === true && summarizeProbes(this.#view).uncalled.length === 0)
+    else if (wantsExtraProbe === true && summarizeProbes(this.#view).uncalled.length === 0)
       this.#probe(this.#open());
     if (!this.#isRegistered) return probeLoopIntervalMs;
     this.#lookForServers(round, listedBefore);
     const renewsOwnLease = config.standIn || config.election !== null;
-    if (this.#isSynced && renewsOwnLease) this.#checkWatch(name);
+    if (this.#isSynced && renewsOwnLease) this.#checkWatch(ownLease);
     return probeLoopIntervalMs;
   }
 
   #closeUnused(): void {
     for (const [id, connection] of this.#connections) {
-      if (this.#busy.has(connection) || this.#isKept(id)) continue;
+      if (this.#busy.has(connection) || this.#leadsToKnownServer(id)) continue;
       this.#connections.delete(id);
       connection.close();
     }
@@ -210,12 +207,13 @@ export class ApiServerProber {
     for (const { connection } of servers) if (connection !== null) this.#probe(connection);
   }
 
+  /** Opens connections to find API servers that are not known yet. `round` is a whole number only at the first tick of a round. */
   #lookForServers(round: number, listedBefore: readonly string[]): void {
     const view = this.#view;
     const { everyRounds, everyRoundsWithOneName } = regularSearch;
     const isDue = round % (sharedServerName(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
     for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
-      if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
+      if (!view.servers.some((each) => each.address === address)) this.#identifyAndProbe(this.#open(address));
     // While no known server passes its probe, more connections would only add to their load.
     if (!Number.isInteger(round) || (round > 0 && provenServers(view).length === 0)) return;
     const { count = 0, clockSkewMs = null } = this.#options.heartbeat?.report ?? {};
@@ -226,7 +224,7 @@ export class ApiServerProber {
     const needsFullSearch = isMissing || round < fullSearch.firstRounds;
     if (!needsFullSearch && !isDue) return;
     const { connections } = needsFullSearch ? fullSearch : regularSearch;
-    for (let opened = 0; opened < connections; opened += 1) this.#meet(this.#open());
+    for (let opened = 0; opened < connections; opened += 1) this.#identifyAndProbe(this.#open());
   }
 
   /**
@@ -239,7 +237,7 @@ export class ApiServerProber {
     const quietSince = Math.max(shown.since, this.#readAt - probeLoopIntervalMs / 2);
     if (at - quietSince < quietMs - 1) return;
     this.#readAt = at;
-    this.#use(this.#open(), async (connection) => {
+    this.#runIfIdle(this.#open(), async (connection) => {
       const stored = await connection.versionOf(name).catch((error: unknown) => {
         this.#options.logger.error({ err: error }, 'watches not checked');
         return null;
@@ -248,16 +246,16 @@ export class ApiServerProber {
     });
   }
 
-  #meet(id: number): void {
-    this.#use(id, async (connection) => {
-      this.#take(id, await connection.meet());
-      if (this.#isRegistered && this.#isKept(id)) await this.#probeOn(id, connection);
+  #identifyAndProbe(id: number): void {
+    this.#runIfIdle(id, async (connection) => {
+      this.#handleResult(id, await connection.meet());
+      if (this.#isRegistered && this.#leadsToKnownServer(id)) await this.#probeOn(id, connection);
     });
   }
 
   #probe(id: number): void {
-    if (this.#isRegistered) this.#use(id, (connection) => this.#probeOn(id, connection));
-    else this.#meet(id);
+    if (this.#isRegistered) this.#runIfIdle(id, (connection) => this.#probeOn(id, connection));
+    else this.#identifyAndProbe(id);
   }
 
   /**
@@ -265,15 +263,12 @@ export class ApiServerProber {
    * is not at fault.
    */
   async #probeOn(id: number, connection: ProbeConnection): Promise<void> {
-    const { controls, webhookWatch } = this.#options;
     for (let probes = 0; probes < proofsToBlameOther; probes += 1) {
-      const asksSuspension =
-        controls.suspension === null && skipsCanaryWhileSuspended(webhookWatch.configuration);
       const attempt = this.#canary.attempt({
-        asksSuspension,
+        asksSuspension: this.#options.controls.suspension === null,
         mayRenew: this.#view.spread === null || this.isProven !== true,
       });
-      this.#take(id, await connection.probe(attempt, sharedServerName(this.#view)));
+      this.#handleResult(id, await connection.probe(attempt, sharedServerName(this.#view)));
       const [first] = provenServers(this.#view);
       const needsMoreProofs = first?.connection === id && first.proofs < proofsToBlameOther;
       if (!hasUnconfirmedFailure(this.#view) || !needsMoreProofs) return;
@@ -281,7 +276,7 @@ export class ApiServerProber {
   }
 
   /** Passes a probe's result to everything that depends on it. */
-  #take(connection: number, probed: CanaryProbeResult): void {
+  #handleResult(connection: number, probed: CanaryProbeResult): void {
     this.#stopping.signal.throwIfAborted();
     const { serverTime, controls, failures, heartbeat, webhookWriter } = this.#options;
     const { outcome, offsetMs, date, sentAt, at } = probed;
@@ -291,21 +286,22 @@ export class ApiServerProber {
     const isTimeKnown = !hasUnconfirmedSkew(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
-    this.#noteReach(outcome, at - sentAt);
+    this.#recordReachability(outcome, at - sentAt);
     // A watch on a hanging connection looks healthy for minutes, so probes reveal an outage sooner.
     if (date !== null) failures.worked('PolicyWatch');
     else if (at - this.#view.provenAt > proofValidMs) failures.failed('PolicyWatch', whyUnanswered(outcome));
     failures.overhear(probed.failures ?? []);
-    heartbeat?.surveyed(this.#report);
+    heartbeat?.setOwnReport(this.#ownReport);
     if (outcome === 'proven') {
       this.#provenSince = Math.min(this.#provenSince, at);
-      if (probed.isUnsuspended === true) controls.unsuspendedAt = at;
+      if (probed.isUnsuspended === true) controls.seenNotSuspendedAt = at;
       if (offsetMs !== null && isTimeKnown) heartbeat?.proven({ sentAt, serverAt: sentAt + offsetMs.min });
       return;
     }
-    if (this.#view.latest === answer) this.#provenSince = Infinity;
+    const isGeneralFailure = this.#view.latest === answer;
+    if (isGeneralFailure) this.#provenSince = Infinity;
     if (isFailedWebhookCall(outcome)) heartbeat?.failed(sentAt);
-    if (this.#view.latest === answer && ['allowed', 'untrusted', 'withdrawn'].includes(outcome.cause))
+    if (isGeneralFailure && ['allowed', 'untrusted', 'withdrawn'].includes(outcome.cause))
       webhookWriter.recheck();
     // Each watch has its own connection, so any of them may lead to the hanging server.
     const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
@@ -314,7 +310,7 @@ export class ApiServerProber {
       this.#moveWatches(`the API server ${addressOrNameOf(answer)} does not answer`);
   }
 
-  #noteReach(outcome: Exclude<CanaryProbeResult['outcome'], 'met'>, tookMs: number): void {
+  #recordReachability(outcome: Exclude<CanaryProbeResult['outcome'], 'met'>, tookMs: number): void {
     const reach = reachByOutcome[outcome === 'proven' ? outcome : outcome.cause];
     if (reach !== null) this.#options.reachability[reach](tookMs);
   }
@@ -322,7 +318,7 @@ export class ApiServerProber {
   #apply(sample: ProbeStateEvent): void {
     this.#view = nextProbeState(this.#view, sample);
     this.#options.memories.setClockSpread(this.#view.spread?.offsetMs ?? null);
-    this.#announcer.show(this.#view, sample.kind === 'answer' ? sample : undefined);
+    this.#reporter.show(this.#view, sample.kind === 'answer' ? sample : undefined);
   }
 
   /** Reconnects all watches, so that they may reach another API server. Does nothing if the last move was too recent. */
@@ -338,7 +334,7 @@ export class ApiServerProber {
     this.#lastMove = { at, gapMs: isQuick ? probeRoundIntervalMs - 1 : gapMs, count };
     metrics.watch.moves.inc();
     logger.warn({ reason }, 'watches moved to new connections');
-    // After a timeout, the replica distrusts its watched locks until the watch is back. So only a watch that is behind causes one.
+    // The error is a `timeout` only if the watch is behind, because the replica then distrusts its watched locks until the watch is back.
     client.reconnect?.(
       new KubeError(isLeaseWatchBehind(this.#view) ? 'timeout' : 'unreachable', reason, {
         reason: reconnectReason,
@@ -355,7 +351,7 @@ export class ApiServerProber {
     return id;
   }
 
-  #isKept(id: number): boolean {
+  #leadsToKnownServer(id: number): boolean {
     return this.#view.servers.some(({ connection }) => connection === id);
   }
 
@@ -363,7 +359,7 @@ export class ApiServerProber {
    * Runs `work` on a connection. Does nothing if it is busy, because a concurrent request would open a second one, perhaps to another API
    * server.
    */
-  #use(id: number, work: (connection: ProbeConnection) => Promise<void>): void {
+  #runIfIdle(id: number, work: (connection: ProbeConnection) => Promise<void>): void {
     const connection = this.#connections.get(id);
     if (connection === undefined || this.#busy.has(connection)) return;
     const done = work(connection).catch((error: unknown) => this.#logDefect(error));
@@ -376,8 +372,9 @@ export class ApiServerProber {
   }
 }
 
-/** An API server that rejects the replica's token does answer, and the repair is another. */
-function whyUnanswered(outcome: Exclude<CanaryProbeResult['outcome'], 'met'>): string {
-  const isRejected = outcome !== 'proven' && outcome.detail.includes(credentialsRejected);
-  return isRejected ? credentialsRejected : 'no API server answers it';
+/** The error to report if probes get no dated response. A rejected token has its own, because it needs a different repair. */
+function whyUnanswered(outcome: Exclude<CanaryProbeResult['outcome'], 'met'>): KubeError {
+  return outcome !== 'proven' && outcome.isTokenRejected
+    ? new KubeError('unauthorized', credentialsRejected, { status: 401 })
+    : new KubeError('unreachable', 'no API server answers it');
 }

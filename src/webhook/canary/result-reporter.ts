@@ -1,4 +1,4 @@
-/** Reports the results of probes in the log, the metrics and `/readyz`. */
+/** Reports in the log, the metrics and `/readyz` whether the probes (`prober.ts`) prove that API servers call the webhook. */
 import { monotonicMs } from '../../core/time/time.ts';
 import { isWebhookFault, canaryRemedyFor, causeToRepair, type CanaryCheckFailure } from './canary-outcome.ts';
 import { printable } from '../../text/print/text.ts';
@@ -28,6 +28,7 @@ export class ProbeResultReporter {
   #view = initialProbeState;
   #report = summarizeProbes(initialProbeState);
   #firstProbeAt = Infinity;
+  /** When to log the API servers that are still unproven. Infinity once that is done. */
   #unprovenLogAt = Infinity;
   /** The last logged failure. Null again once a probe succeeds. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
@@ -70,7 +71,8 @@ export class ProbeResultReporter {
     metrics.canary.proven.set(1);
     metrics.canary.durationSeconds.observe((at - sentAt) / 1000);
     readiness.setDetail('canary', { fine: true, why: 'ok' });
-    if (unprovenForMs === Infinity) logger.info({}, 'canary proven');
+    const isFirstProof = this.#view.provenAt === -Infinity;
+    if (isFirstProof) logger.info({}, 'canary proven');
     else if (this.#logged !== null) logger.info({ unprovenForMs }, 'canary proven');
     this.#logged = null;
   }

@@ -6,8 +6,8 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import {
   isKubeError,
-  isObjectNotFound,
   KubeError,
+  nullIfObjectNotFound,
   nullOnErrorKind,
   describeMissingPermission,
 } from '../../kube-client/errors.ts';
@@ -67,9 +67,7 @@ export function createPodAccessCheck(
   let successes = 0;
   let isLogged = false;
   const attempt = async (signal: AbortSignal): Promise<void> => {
-    await getOrThrow(client, missingPod, { timeoutMs, signal }).catch((error: unknown) => {
-      if (!isObjectNotFound(error)) throw error;
-    });
+    await getOrThrow(client, missingPod, { timeoutMs, signal }).catch(nullIfObjectNotFound);
     if (successes % watchEvery === 0) {
       // Without a resourceVersion, the API server may wait for seconds until its pod cache is known to be fresh.
       const query = { watch: 'true', resourceVersion: '0', fieldSelector: `metadata.name=${missingName}` };
@@ -95,9 +93,8 @@ export function createPodAccessCheck(
 /** Drops the made-up namespace from a Forbidden error, or an administrator might grant the permission only there. */
 function rethrowForCluster(error: unknown): never {
   if (!isKubeError(error, 'forbidden') || error.missing === null) throw error;
-  throw new KubeError('forbidden', describeMissingPermission({ ...error.missing, namespace: null }), {
-    cause: error,
-  });
+  const missing = { ...error.missing, namespace: null };
+  throw new KubeError('forbidden', describeMissingPermission(missing), { missing, cause: error });
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * The line of text that stores a lock's shared facts: `lease/team/election [1,[...],null]`. It comes from a ConfigMap, so it is validated
- * as untrusted input, and every part has a size limit.
+ * The line of text that stores what replicas share about one lock: which pods held it, and who deleted it. It looks like
+ * `lease/team/election [1,[...],null]`. It comes from a ConfigMap, so it is validated as untrusted input, and every part has a size limit.
  */
 import { z } from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../../core/memory/resource-version.ts';
@@ -42,7 +42,7 @@ const podEntry = z.tuple([name.or(z.literal('')), name, uid]).nullable();
  * Which pod wrote a holder: `[version, uid, holder, pod, acquireTime, transitions]`. The uid is the lock's, and is empty if it equals that
  * of the previous entry.
  */
-const assertionEntry = z.tuple([
+const holderPodEntry = z.tuple([
   versionEntry,
   uid.or(z.literal('')),
   holder,
@@ -66,30 +66,23 @@ const deletionEntry = z.tuple([
   count.nullable(),
   count,
 ]);
-/**
- * The number that begins each entry. Layout 2 has resource versions as strings; older replicas that know only layout 1 leave such lines
- * unchanged.
- */
+/** The number that begins each entry. Layout 2 has resource versions as strings. */
 const layouts = { numbers: 1, texts: 2 };
 const factsEntry = z.tuple([
   z.literal(Object.values(layouts)),
-  z.array(assertionEntry).max(storedHolderPodsMax),
+  z.array(holderPodEntry).max(storedHolderPodsMax),
   deletionEntry.nullable(),
 ]);
 
-/**
- * A prefix on the lock's uid: the pod was only looked up by name, and never seen writing. Older releases take the entry for one about an
- * earlier object, so they keep it, but do not treat its pod as the holder's.
- */
+/** A prefix on the lock's uid: the pod was only looked up by name, and never seen writing. */
 const foundMark = 'found:';
 
 /**
- * Marks the deleter as only presumed or suspected. Older releases discard a line with a new word or field. So a suspicion is stored as the
- * verdict that they would have reached, and is marked by a lease that is half a millisecond shorter. They keep that mark when they rewrite
- * the line.
+ * Marks the deleter as only presumed or suspected. The stored format has no word for that, so a suspicion is stored as the nearest verdict,
+ * with a lease that is half a millisecond shorter.
  */
 const suspicionMarkMs = 0.5;
-const olderVerdicts = { presumed: 'other', suspected: 'unknown' } as const;
+const storedVerdicts = { presumed: 'other', suspected: 'unknown' } as const;
 const markedVerdicts = {
   other: 'presumed',
   unknown: 'suspected',
@@ -97,19 +90,18 @@ const markedVerdicts = {
   system: 'system',
 } as const;
 
-/** A line's lock and facts. `foreign`: a newer release wrote the line, which must be left unchanged. `broken`: it is invalid. */
-type ParsedFactLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
+type ParsedFactLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'broken';
 
 /** Reduces facts to those that a line can store. `dropped` counts the facts that are too large for a line. */
 export function storableFacts({ holderPodFacts, deleted }: SharedLockFacts): {
   readonly facts: SharedLockFacts;
   readonly dropped: number;
 } {
-  const fit = holderPodFacts.filter((each) => assertionEntry.safeParse(entryOfAssertion(each)).success);
-  const fits = deletionEntry.nullable().safeParse(entryOfDeletion(deleted)).success;
+  const pods = holderPodFacts.filter((each) => holderPodEntry.safeParse(entryOfHolderPod(each)).success);
+  const deletionFits = deletionEntry.nullable().safeParse(entryOfDeletion(deleted)).success;
   return {
-    facts: { holderPodFacts: fit.slice(-storedHolderPodsMax), deleted: fits ? deleted : null },
-    dropped: holderPodFacts.length - fit.length + (fits ? 0 : 1),
+    facts: { holderPodFacts: pods.slice(-storedHolderPodsMax), deleted: deletionFits ? deleted : null },
+    dropped: holderPodFacts.length - pods.length + (deletionFits ? 0 : 1),
   };
 }
 
@@ -118,12 +110,12 @@ export function encodeFactLine(lock: LockRef, { holderPodFacts, deleted }: Share
   const kept = holderPodFacts
     .slice(-storedHolderPodsMax)
     .map((each) => (each.pod?.isFound === true ? { ...each, uid: `${foundMark}${each.uid}` } : each));
-  const assertions = kept.map((each, index) =>
-    entryOfAssertion(each.uid === kept[index - 1]?.uid ? { ...each, uid: '' } : each, lock.namespace),
+  const holderPods = kept.map((each, index) =>
+    entryOfHolderPod(each.uid === kept[index - 1]?.uid ? { ...each, uid: '' } : each, lock.namespace),
   );
   const hasTexts = [...kept, deleted].some((each) => typeof each?.version === 'bigint');
   const layout = hasTexts ? layouts.texts : layouts.numbers;
-  const line = `${describeLock(lock)} ${JSON.stringify([layout, assertions, entryOfDeletion(deleted, lock.namespace)])}`;
+  const line = `${describeLock(lock)} ${JSON.stringify([layout, holderPods, entryOfDeletion(deleted, lock.namespace)])}`;
   return line.length > lineMax ? null : line;
 }
 
@@ -133,13 +125,10 @@ export function parseFactLine(line: string): ParsedFactLine {
   const value = lock === null ? null : parseJson(line.slice(space + 1));
   if (lock === null || !Array.isArray(value)) return 'broken';
   const read = factsEntry.safeParse(value);
-  if (!read.success) {
-    const hasLaterLayout = typeof value[0] === 'number' && value[0] > layouts.numbers;
-    return hasLaterLayout ? 'foreign' : 'broken';
-  }
-  const [, assertions, deletion] = read.data;
+  if (!read.success) return 'broken';
+  const [, holderPods, deletion] = read.data;
   const holderPodFacts: HolderPodFact[] = [];
-  for (const [version, ownUid, holder, pod, acquireTime, transitions] of assertions) {
+  for (const [version, ownUid, holder, pod, acquireTime, transitions] of holderPods) {
     const uid = ownUid || holderPodFacts.at(-1)?.uid;
     if (uid === undefined) return 'broken';
     holderPodFacts.push({ uid, version, holder, pod: podOf(pod, lock), acquireTime, transitions });
@@ -147,10 +136,10 @@ export function parseFactLine(line: string): ParsedFactLine {
   holderPodFacts.sort((a, b) => compareVersions(a.version, b.version));
   const deleted = deletion && deletionOf(deletion, lock);
   if (deletion !== null && deleted === null) return 'broken';
-  return { lock, facts: { holderPodFacts: holderPodFacts.map(withoutMark), deleted } };
+  return { lock, facts: { holderPodFacts: holderPodFacts.map(withoutFoundMark), deleted } };
 }
 
-function withoutMark(each: HolderPodFact): HolderPodFact {
+function withoutFoundMark(each: HolderPodFact): HolderPodFact {
   if (each.pod === null || !each.uid.startsWith(foundMark)) return each;
   return { ...each, uid: each.uid.slice(foundMark.length), pod: { ...each.pod, isFound: true } };
 }
@@ -171,7 +160,7 @@ function entryOfPod(pod: HolderPodFact['pod'], namespace = ''): z.infer<typeof p
   return pod && [pod.namespace === namespace ? '' : pod.namespace, pod.name, pod.uid];
 }
 
-function entryOfAssertion(each: HolderPodFact, namespace?: string): z.input<typeof assertionEntry> {
+function entryOfHolderPod(each: HolderPodFact, namespace?: string): z.input<typeof holderPodEntry> {
   const pod = entryOfPod(each.pod, namespace);
   return [entryOfVersion(each.version), each.uid, each.holder, pod, each.acquireTime, each.transitions];
 }
@@ -181,13 +170,13 @@ function entryOfDeletion(
   namespace?: string,
 ): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
-  const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
+  const { version, attribution, leaseDurationMs, renewTime, stampedAt, expiredBy } = deleted;
   // A pod that was only looked up by name is omitted, because the holder's own entry already names it.
   const pod = entryOfPod(podIfSeen(deleted.holderPod), namespace);
-  const by = isSuspicion(attribution) ? olderVerdicts[attribution] : attribution;
+  const by = isSuspicion(attribution) ? storedVerdicts[attribution] : attribution;
   const leaseMs = Math.floor(leaseDurationMs) - (by === attribution ? 0 : suspicionMarkMs);
-  const promise = [deleted.holder, leaseMs, renewTime.raw, stampedAt, spentBy] as const;
-  return [entryOfVersion(version), deleted.uid, by, pod, ...promise];
+  const lease = [deleted.holder, leaseMs, renewTime.raw, stampedAt, expiredBy] as const;
+  return [entryOfVersion(version), deleted.uid, by, pod, ...lease];
 }
 
 function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): HolderPodFact['pod'] {
@@ -195,7 +184,7 @@ function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): HolderPodFact['p
 }
 
 function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): LockDeletionFact | null {
-  const [version, uid, by, pod, holder, leaseMs, renewed, stampedAt, spentBy] = entry;
+  const [version, uid, by, pod, holder, leaseMs, renewed, stampedAt, expiredBy] = entry;
   const renewTime = readClientWrittenTime(renewed);
   if (renewTime === null) return null;
   const isMarked = leaseMs % 1 === suspicionMarkMs;
@@ -208,6 +197,6 @@ function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): LockDe
     leaseDurationMs: isMarked ? Math.ceil(leaseMs) : leaseMs,
     renewTime,
     stampedAt: stampedAt === null ? null : serverMs(stampedAt),
-    spentBy: serverMs(spentBy),
+    expiredBy: serverMs(expiredBy),
   };
 }

@@ -1,5 +1,5 @@
 /**
- * The format of the shards: the 64 ConfigMaps that store shared facts, with one line for each lock. Pure.
+ * The format of the shards: the 64 ConfigMaps through which replicas share facts about locks, with one line for each lock. Pure.
  *
  * A single ConfigMap would be too small, because the API server accepts only 1 MiB per object.
  */
@@ -34,7 +34,6 @@ const bytesMax = 512 * 1024;
 const unknownLockGraceMs = 60_000;
 
 const namePrefix = 'lockwarden-facts-';
-/** Earlier releases find these ConfigMaps by their labels. */
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
 
 /**
@@ -55,7 +54,7 @@ export interface LockWithSharedFacts {
   readonly facts: SharedLockFacts;
 }
 
-/** A change to a lock's line: `facts` are added, and those with an `undone` version are removed. */
+/** A change to a lock's line: `facts` are added, and those whose write a restore of etcd has `undone` are removed. */
 export interface LineChange extends LockWithSharedFacts {
   readonly undone?: readonly ResourceVersion[];
 }
@@ -110,13 +109,12 @@ export function parseFactShard(
     // In V8 a substring keeps its whole source in memory. Without a copy, each line would retain another version of the shard.
     const line = Buffer.from(piece).toString();
     const read = parseFactLine(line);
-    const isInWrongShard = typeof read === 'object' && shardNameOf(read.lock) !== name;
-    if (read === 'broken' || isInWrongShard) {
+    if (read === 'broken' || shardNameOf(read.lock) !== name) {
       broken += 1;
       continue;
     }
     lines.set(keyOf(line), { line, seenAt });
-    if (read !== 'foreign') changed.push(read);
+    changed.push(read);
   }
   return { lines, changed, broken };
 }
@@ -129,7 +127,7 @@ export function factsInShard(object: ConfigMap | null, lock: LockRef): SharedLoc
     .findLast((each) => keyOf(each) === key);
   // Without a copy, substrings would keep the whole shard in memory.
   const read = parseFactLine(Buffer.from(line ?? '').toString());
-  return typeof read === 'string' ? null : read.facts;
+  return read === 'broken' ? null : read.facts;
 }
 
 export function shardTextOf(object: ConfigMap | null): string {
@@ -140,7 +138,6 @@ function keyOf(line: string): string {
   return line.slice(0, line.indexOf(' '));
 }
 
-/** Applies a change to the known facts of a lock. */
 export function changedFacts(known: SharedLockFacts, { facts, undone = [] }: LineChange): SharedLockFacts {
   return mergeSharedFacts(
     withoutVersions(known, undone),
@@ -163,11 +160,6 @@ export function mergeFactsIntoLines(
   for (const change of added) {
     const key = describeLock(change.lock);
     const before = parseFactLine(next.get(key)?.line ?? '');
-    // A newer release's line is left unchanged.
-    if (before === 'foreign') {
-      dropped += 1;
-      continue;
-    }
     const known = before === 'broken' ? noSharedLockFacts : before.facts;
     const facts = changedFacts(known, change);
     const line = encodeFactLine(change.lock, facts);
@@ -202,7 +194,7 @@ export function withoutGoneLocks(
   const isNeeded = (key: string, { line, seenAt }: ShardLine): boolean => {
     if (at - seenAt < unknownLockGraceMs || !isGone(parseLockRef(key))) return true;
     const read = parseFactLine(line);
-    return typeof read === 'string' || serverMs < (read.facts.deleted?.spentBy ?? 0);
+    return read === 'broken' || serverMs < (read.facts.deleted?.expiredBy ?? 0);
   };
   return new Map([...lines].filter(([key, entry]) => isNeeded(key, entry)));
 }

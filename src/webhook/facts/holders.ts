@@ -44,7 +44,7 @@ const pauseMs = 100;
 const scanMax = 500;
 /** LIMIT: if another replica has admitted the takeover, it has shared the pod's name by then, and no search is needed. */
 const settleMs = 1_000;
-const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
+const transitionsToNewHolder: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
 
 type Options = PickDependencies<CommonDependencyKeys | 'memories' | 'ownNamespace' | 'sync'>;
 
@@ -52,11 +52,12 @@ type Options = PickDependencies<CommonDependencyKeys | 'memories' | 'ownNamespac
 type LookupCause = 'newHolder' | 'userNeeded';
 
 interface HoldingOptions {
-  readonly withNamed?: boolean;
+  /** Also looks up the user of the pod that the identity names. It differs from the writer if an operator writes the lock for that pod. */
+  readonly withNamedPodUser?: boolean;
   readonly isWanted?: (holding: RecordWithRequester) => boolean;
 }
 
-function lacksNamed({ requester }: Known): boolean {
+function lacksNamedPodUser({ requester }: Known): boolean {
   return requester !== null && requester.named === undefined;
 }
 
@@ -90,7 +91,7 @@ export class HolderPodResolver extends Loop {
 
   /** Remembers the requester of an allowed write that gives a lock a new holder. */
   decided({ lock, after, requester, dryRun }: LockWrite, { outcome, transition }: Decision): void {
-    if (outcome === 'Deny' || dryRun || !taking.includes(transition)) return;
+    if (outcome === 'Deny' || dryRun || !transitionsToNewHolder.includes(transition)) return;
     const holder = lockRecordOf(after)?.holder ?? null;
     if (holder !== null) this.#remember(lock, { holder, requester, podUid: requester.pod?.uid ?? '' });
   }
@@ -99,7 +100,10 @@ export class HolderPodResolver extends Loop {
    * A lock's record and its holder's user, or null if it has no holder. An unknown user is looked up in the background, for a later call.
    * A holder that `isWanted` turns down gives null too, and costs no lookup.
    */
-  holdingOf(lock: LockRef, { withNamed = false, isWanted }: HoldingOptions = {}): RecordWithRequester | null {
+  holdingOf(
+    lock: LockRef,
+    { withNamedPodUser = false, isWanted }: HoldingOptions = {},
+  ): RecordWithRequester | null {
     const { stored } = this.#options.memories.memoryOf(lock);
     const record = lockRecordOf(stored?.state ?? null);
     if (stored === null || record?.holder == null) return null;
@@ -110,7 +114,7 @@ export class HolderPodResolver extends Loop {
       clockBehindMs: observedClockBehindMs(stored),
     };
     if (isWanted?.(holding) === false) return null;
-    const isMissing = known === null || (withNamed && lacksNamed(known));
+    const isMissing = known === null || (withNamedPodUser && lacksNamedPodUser(known));
     if (isMissing && !this.#queue.has(describeLock(lock))) this.#enqueue(lock, 'userNeeded');
     return holding;
   }
@@ -149,9 +153,9 @@ export class HolderPodResolver extends Loop {
     if (!sync.isDone) return Infinity;
     const lookups: Promise<void>[] = [];
     const atOnce = this.#backoff.attempts === 0 ? batchMax : 1;
-    const leftMin = this.#queue.size - scanMax;
+    const queuedBefore = this.#queue.size;
     for (const [key, { lock, dueAt, cause }] of this.#queue) {
-      const isPassFull = lookups.length === atOnce || this.#queue.size === leftMin;
+      const isPassFull = lookups.length === atOnce || queuedBefore - this.#queue.size === scanMax;
       if (dueAt > clock.monotonicMs() || isPassFull) break;
       this.#queue.delete(key);
       const lookup = this.#lookUp(lock, cause, signal);
@@ -174,18 +178,18 @@ export class HolderPodResolver extends Loop {
     if (holder === null || holder.length > identityLengthMax) return null;
     const pod = resolveHolderPod(lock, holder, memories.holderPod(lock));
     if (pod === null) return null;
-    const unknown = cause === 'newHolder' ? memories.withUnknownAuthor(lock) : null;
-    if (unknown !== null) {
-      const { verdict } = expiryOf(unknown.state, null, memories.serverTimeAt(at), 0);
-      if (verdict !== 'expired') return this.#search(lock, unknown, signal);
-      // Most clusters have many abandoned locks.
+    const withUnknownPod = cause === 'newHolder' ? memories.storedIfPodUnknown(lock) : null;
+    if (withUnknownPod !== null) {
+      const { verdict } = expiryOf(withUnknownPod.state, null, memories.serverTimeAt(at), 0);
+      if (verdict !== 'expired') return this.#search(lock, withUnknownPod, signal);
+      // The search waits for the next renewal, because most clusters have many abandoned locks.
       this.#dormant.add(describeLock(lock));
     }
     const isNeeded = cause === 'userNeeded';
-    const isWantedInAdvance = this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null);
+    const isWantedInAdvance = this.#known.size < inAdvanceMax && (pod.uid !== '' || withUnknownPod !== null);
     const isWanted = isNeeded || isWantedInAdvance;
     const known = this.#knownOf(lock, holder);
-    const isMissing = known === null || (isNeeded && lacksNamed(known));
+    const isMissing = known === null || (isNeeded && lacksNamedPodUser(known));
     if (!isWanted || !isMissing) return null;
     if (!this.#userLookups.take(at)) return null;
     if (known?.requester)
@@ -198,8 +202,8 @@ export class HolderPodResolver extends Loop {
   }
 
   /**
-   * Searches for the holder's pod, by reading each pod whose name the identity may contain. @throws KubeError, after queueing the lock
-   * again
+   * Searches for the holder's pod, by reading each pod whose name the identity may contain.
+   * @throws KubeError, after queueing the lock again
    */
   async #search(lock: LockRef, stored: ObservedStoredLock, signal: AbortSignal): Promise<void> {
     const { client, memories } = this.#options;

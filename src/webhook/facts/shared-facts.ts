@@ -19,6 +19,7 @@ import {
   isPermanentRejection,
   KubeError,
   levelOfInterruption,
+  isWriteRace,
 } from '../../kube-client/errors.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { sendObjectRequest, get } from '../../kube-client/requests.ts';
@@ -80,9 +81,11 @@ const pageObjects = 4;
 /** LIMIT: with 100,000 locks, looking for the lines of deleted ones takes two thirds of a write. */
 const sweepMs = 30_000;
 
-const notWrittenYet = 'shared facts not written yet';
-const cannotWrite =
-  'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
+/** The log message for each kind of failed write. */
+const writeWarnings = {
+  transient: 'shared facts not written yet',
+  permanent: 'shared facts cannot be written, so other replicas and a restart do not know what this one saw',
+};
 
 /** A change that waits to be written. `since` is when the oldest of the facts was queued. */
 interface Queued extends LineChange {
@@ -97,6 +100,7 @@ interface Shard {
   version: string;
   lines: FactLines;
   marks?: LabelsAndAnnotations;
+  /** How many lines are invalid. */
   broken: number;
   watchedVersion: string;
   sweptAt?: MonotonicMs;
@@ -116,7 +120,7 @@ export class SharedFactsSyncer {
   readonly #shards = new Map<string, Shard>();
   /** The changes to write, in one batch for each shard. The oldest batch comes first. */
   readonly #queue = new Map<string, Batch>();
-  readonly #turns = new FactWriteScheduler();
+  readonly #scheduler = new FactWriteScheduler();
   readonly #watch: Watch<ConfigMap>;
   readonly #loop: Loop;
   readonly #accessCheck: Loop;
@@ -131,15 +135,15 @@ export class SharedFactsSyncer {
   readonly #sending = new Map<string, FactLines>();
   #nextWriteAt = -Infinity;
   #roundBytes = 0;
-  /** The last warning that was logged about writes. Null once they succeed again. */
-  #lastWarning: string | null = null;
+  /** How writes have last failed, which was logged. Null once they succeed again. */
+  #writeFailure: keyof typeof writeWarnings | null = null;
 
   constructor(options: Options) {
     const { config, client, metrics, sleep } = options;
     this.#options = options;
     this.#metrics = metrics.sharedFacts;
     const resource = { ...watchedShards(config.namespace), pageObjects };
-    this.#watch = new Watch(client, resource, this.#sink(), options);
+    this.#watch = new Watch(client, resource, this.#watchHandler(), options);
     this.#loop = new Loop({
       check: (signal) => this.#check(signal),
       onError: (error) => this.#failed(error),
@@ -170,7 +174,7 @@ export class SharedFactsSyncer {
     const timer = this.#options.sleep(flushMs, flushed.signal).then(() => this.#flushTimeout.abort());
     await Promise.all([this.#loop.stop(), this.#accessCheck.stop(), this.#undoneFacts.stop()]);
     for (const [name, batch] of this.#queue) {
-      await this.#write(name, batch).catch(() => this.#drop('stopped', batch.size));
+      await this.#write(name, batch).catch(() => this.#countDropped('stopped', batch.size));
     }
     this.#queue.clear();
     flushed.abort();
@@ -180,24 +184,28 @@ export class SharedFactsSyncer {
   /** Queues a lock's facts to be written. Never waits, and never throws. */
   publish(lock: LockRef, all: SharedLockFacts): void {
     const { facts, dropped } = storableFacts(all);
-    this.#drop('size', dropped);
+    this.#countDropped('size', dropped);
     if (hasNoFacts(facts)) return;
-    if (this.#isStopped) this.#drop('stopped', 1);
-    else if (this.#enqueue({ lock, facts, since: this.#options.clock.monotonicMs() })) {
-      this.#metrics.published.inc();
-      this.#loop.wake();
+    if (this.#isStopped) {
+      this.#countDropped('stopped', 1);
+      return;
     }
+    const isQueued = this.#enqueue({ lock, facts, since: this.#options.clock.monotonicMs() });
+    if (!isQueued) return;
+    this.#metrics.published.inc();
+    this.#loop.wake();
   }
 
   /**
-   * Forgets facts from another history, and removes them from their ConfigMap: once this cluster's versions have passed them, nobody could
-   * recognise them. This replica's own facts are written again, because they may have been displaced.
+   * Forgets facts whose writes a restore of etcd has undone, and removes them from their ConfigMap: once the resource versions have passed
+   * theirs again, nobody could recognise them. This replica's own facts are written again, because they may have been displaced.
    */
   #undo(lock: LockRef, undone: readonly ResourceVersion[]): void {
     const { clock, memories } = this.#options;
     memories.dropSharedFacts(lock, undone);
     const { facts } = storableFacts(memories.memoryOf(lock).own);
-    if (this.#enqueue({ lock, facts, undone, since: clock.monotonicMs() })) this.#loop.wake();
+    const isQueued = this.#enqueue({ lock, facts, undone, since: clock.monotonicMs() });
+    if (isQueued) this.#loop.wake();
   }
 
   #enqueue({ lock, facts, undone: more = [], since }: Queued): boolean {
@@ -205,7 +213,7 @@ export class SharedFactsSyncer {
     const batch = this.#queue.get(name) ?? new Map<string, Queued>();
     const before = batch.get(describeLock(lock));
     if (before === undefined && batch.size >= batchMax) {
-      this.#drop(this.#rejected.has(name) ? 'unavailable' : 'queue', 1);
+      this.#countDropped(this.#rejected.has(name) ? 'unavailable' : 'queue', 1);
       return false;
     }
     const undone = [...new Set([...(before?.undone ?? []), ...more])];
@@ -237,7 +245,7 @@ export class SharedFactsSyncer {
       ),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
-    const gapMs = this.#turns.pauseMs(startedAt, clock.monotonicMs(), round.length);
+    const gapMs = this.#scheduler.pauseMs(startedAt, clock.monotonicMs(), round.length);
     const waitMs = this.#nextWriteAt - clock.monotonicMs();
     await this.#options.sleep(Math.max(gapMs, this.#roundBytes / burstBytesPerMs, waitMs), signal);
     return 0;
@@ -246,9 +254,9 @@ export class SharedFactsSyncer {
   /** The batches to write side by side; only one while writes fail. Facts that arrive meanwhile start new batches. */
   #takeRound(isDue: (name: string) => boolean): readonly [string, Batch][] {
     const round: [string, Batch][] = [];
-    const writesMax = this.#lastWarning === null ? roundWritesMax : 1;
+    const writesMax = this.#writeFailure === null ? roundWritesMax : 1;
     for (let lines = 0; round.length < writesMax && lines < roundLinesMax;) {
-      const next = this.#turns.choose([...this.#queue].filter(([name]) => isDue(name)));
+      const next = this.#scheduler.choose([...this.#queue].filter(([name]) => isDue(name)));
       if (next === undefined) break;
       const [name, batch] = next;
       this.#queue.delete(name);
@@ -260,7 +268,7 @@ export class SharedFactsSyncer {
 
   async #tryWrites(signal: AbortSignal): Promise<void> {
     // While real writes back off, they report their own failure, and the API server needs no more load.
-    if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
+    if (this.#writeFailure === 'transient' && this.#queue.size > 0) return;
     await dryRunFactWrites(this.#options.client, this.#options.config.namespace, this.#shards, signal);
     this.#worked(accessCheckFailureKey);
   }
@@ -274,8 +282,8 @@ export class SharedFactsSyncer {
     const { failures, logger } = this.#options;
     failures.worked('FactWrites', part);
     if (failures.current.some(({ task }) => task === 'FactWrites')) return;
-    if (this.#lastWarning === cannotWrite) logger.info({}, 'shared facts are written again');
-    this.#lastWarning = null;
+    if (this.#writeFailure === 'permanent') logger.info({}, 'shared facts are written again');
+    this.#writeFailure = null;
   }
 
   /** Queues the batch again, unless it is too large ever to succeed. Rethrows an error that calls for a back-off. */
@@ -283,7 +291,7 @@ export class SharedFactsSyncer {
     const { clock, config, logger } = this.#options;
     if (error instanceof KubeError && (error.kind === 'too-large' || error.status === 413)) {
       this.#rejected.delete(name);
-      this.#drop('refused', batch.size);
+      this.#countDropped('refused', batch.size);
       const fields = { reason: error.message, namespace: config.namespace };
       logger.warn(fields, 'shared facts refused by the API server');
       return;
@@ -297,20 +305,17 @@ export class SharedFactsSyncer {
 
   async #write(name: string, batch: Batch): Promise<void> {
     const known = this.#shards.get(name)?.version ?? '';
-    let isRaced = false;
+    let isRetry = false;
     await retryOnConflict(
       async () => {
-        if (isRaced) await this.#read(name);
-        isRaced = true;
+        if (isRetry) await this.#read(name);
+        isRetry = true;
         // A version that has gone backwards means that etcd was restored.
         const wasRestored = isOlderVersion(this.#shards.get(name)?.version ?? known, known);
         if (wasRestored) await this.#dropUndone(batch);
         if (batch.size > 0) await this.#writeOnce(name, batch);
       },
-      (error) =>
-        isKubeError(error, 'conflict') ||
-        isKubeError(error, 'already-exists') ||
-        (isKubeError(error, 'not-found') && this.#shards.has(name)),
+      (error) => isWriteRace(error) || (isKubeError(error, 'not-found') && this.#shards.has(name)),
     );
   }
 
@@ -345,11 +350,11 @@ export class SharedFactsSyncer {
         throw new KubeError('malformed', 'the answer to a write of shared facts is no object');
       this.#metrics.writes.inc();
       this.#metrics.bytesWritten.inc(bytes);
-      this.#drop('room', dropped);
+      this.#countDropped('room', dropped);
       const after = this.#receive(stored);
       const since = [...(after.written?.since ?? []), ...[...batch.values()].map((each) => each.since)];
       after.written = { version: stored.resourceVersion, since: since.slice(-batchMax) };
-      this.#measureWindow(after);
+      this.#measureDelay(after);
     } catch (error) {
       this.#metrics.writeFailures.inc();
       throw error;
@@ -400,18 +405,18 @@ export class SharedFactsSyncer {
     const { config, logger } = this.#options;
     const fields =
       error instanceof KubeError ? { reason: error.message, namespace: config.namespace } : { err: error };
-    const warning = isPermanentRejection(error) ? cannotWrite : notWrittenYet;
-    if (this.#lastWarning !== warning) logger.warn(fields, warning);
-    this.#lastWarning = warning;
+    const failure = isPermanentRejection(error) ? 'permanent' : 'transient';
+    if (this.#writeFailure !== failure) logger.warn(fields, writeWarnings[failure]);
+    this.#writeFailure = failure;
   }
 
-  #sink(): WatchEventHandler<ConfigMap> {
+  #watchHandler(): WatchEventHandler<ConfigMap> {
     const { config, logger, sync, failures } = this.#options;
     let isLogged = false;
     const receive = (object: WatchedObject<ConfigMap>): void => {
       const shard = this.#receive(object);
       shard.watchedVersion = object.resourceVersion;
-      this.#measureWindow(shard);
+      this.#measureDelay(shard);
     };
     const drop = ({ name }: { readonly name: string }): void => void this.#shards.delete(name);
     return {
@@ -473,7 +478,7 @@ export class SharedFactsSyncer {
    * Measures from queueing a fact until this replica's own watch delivers it. Other replicas receive it at about the same time, but their
    * clocks cannot be compared with this one.
    */
-  #measureWindow(shard: Shard): void {
+  #measureDelay(shard: Shard): void {
     const { clock } = this.#options;
     const { written, watchedVersion } = shard;
     // Both the response and the watch event must have arrived. The event often comes first.
@@ -483,7 +488,7 @@ export class SharedFactsSyncer {
     shard.written = null;
   }
 
-  #drop(cause: FactDropCause, count: number): void {
+  #countDropped(cause: FactDropCause, count: number): void {
     if (count > 0) this.#metrics.dropped.inc({ cause }, count);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The order and pace in which shared facts are written. Admission requests may wait for them, so namespaces take turns, and a busy one
- * cannot delay the rest.
+ * The order and pace in which a replica writes the facts that it shares with the others. Their admission requests may wait for those, so
+ * namespaces take turns, and a busy one cannot delay the rest.
  */
 import type { LockWithSharedFacts } from './fact-shard.ts';
 

@@ -1,5 +1,5 @@
 /**
- * How long the stand-in stays awake after calls of the webhook have failed. Pure.
+ * How long the stand-in, the admission policy that replaces the webhook in an outage, stays awake after failed calls. Pure.
  *
  * A successful probe shows only that one call has worked. If each success put the stand-in to sleep, a network that loses half of the calls
  * would let half of all thefts pass, while one that loses all calls lets none pass.
@@ -58,10 +58,7 @@ export function renewalsResumeAt(calls: FailedCalls | null): number {
   return isFault ? failuresOverAt(calls) : -Infinity;
 }
 
-/**
- * The annotation with the time until which no replica renews the heartbeat, even if all its own probes have worked. Earlier releases keep
- * it and ignore it.
- */
+/** The annotation with the time until which no replica renews the heartbeat, even if all its own probes have worked. */
 const awakeUntilKey = 'lockwarden.dev/awake-until';
 
 /** The annotated time until which the stand-in stays awake, by the API server's clock; 0 if there is none. */

@@ -1,6 +1,7 @@
 /**
- * Copes with a frozen view: an API server's cache of Leases for admission policies has stopped updating, so the stand-in sees an old
- * heartbeat and takes lockwarden for down (docs/development/decisions/0012-stand-in.md#a-frozen-view). Pure.
+ * Copes with a frozen view: an API server's cache of Leases for admission policies has stopped updating. The stand-in, the admission policy
+ * for outages, then sees an old heartbeat Lease and takes lockwarden for down (docs/development/decisions/0012-stand-in.md#a-frozen-view).
+ * Pure.
  *
  * The stand-in answers the question, a special dry run on the canary, with the renew time that it sees. The leader notes the frozen times
  * in an annotation, and the stand-in rejects nothing where it sees exactly those. So it goes on working at other API servers, and at one
@@ -23,10 +24,7 @@ export const frozenViewsMax = 8;
 const noteKey = 'lockwarden.dev/frozen-views';
 const noteSchema = z.array(z.string().max(40).nullable()).max(frozenViewsMax);
 
-/**
- * Reads the frozen views that the leader has noted on the heartbeat. The annotation stays while lockwarden is down, and earlier releases
- * keep it.
- */
+/** Reads the frozen views that the leader has noted on the heartbeat. The annotation stays while lockwarden is down. */
 export function readFrozenViews(heartbeat: Lease | null): readonly SeenHeartbeat[] {
   return noteSchema.safeParse(parseJson(heartbeat?.metadata?.annotations?.[noteKey] ?? '')).data ?? [];
 }
@@ -89,7 +87,7 @@ export function heartbeatAnswerCel(ownNamespace: string): {
   };
 }
 
-/** Whether this stand-in can say which heartbeat an API server sees. One that an earlier release has written may not be able to. */
+/** Whether this stand-in can say which heartbeat an API server sees. One that a user has printed and kept may not be able to. */
 export function answersHeartbeatQuestion(policy: AdmissionPolicy | null): boolean {
   return (policy?.spec?.validations ?? []).some((each) => each.messageExpression?.includes(answerStart));
 }

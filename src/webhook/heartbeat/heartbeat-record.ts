@@ -1,5 +1,5 @@
 /**
- * Computes the heartbeat's next spec. Pure.
+ * Computes the next spec of the heartbeat, the Lease that keeps the stand-in asleep (`heartbeat.ts` explains both). Pure.
  *
  * All times are Unix milliseconds by the API server's clock. Otherwise a replica whose clock is an hour fast would keep the stand-in asleep
  * for an hour after it died.

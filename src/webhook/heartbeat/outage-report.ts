@@ -1,4 +1,4 @@
-/** The log record after an outage: how long the stand-in was awake, and which Leases were acquired meanwhile. Pure. */
+/** The log record after an outage of the webhook: how long it lasted, and which Leases were acquired meanwhile. Pure. */
 import { describeLock, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';
@@ -9,8 +9,8 @@ import type { WebhookOutage } from './heartbeat-record.ts';
 const namedMax = 20;
 
 /**
- * Builds the fields of the log record. It covers only Leases, as the stand-in does, and omits lockwarden's own, which change holders
- * whenever it is down.
+ * Builds the fields of the log record. It covers only Leases, because only they are protected during an outage. It omits lockwarden's own,
+ * which change holders whenever it is down.
  */
 export function outageLogFields(outage: WebhookOutage, memories: LockMemories, ownNamespace: string): object {
   const since = new Date(outage.sinceMs).toISOString();

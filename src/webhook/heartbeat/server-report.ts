@@ -1,8 +1,8 @@
 /**
- * The report in the heartbeat's annotations: which API servers call the webhook, and how far their clocks differ. Pure.
+ * The report that replicas share in annotations of the heartbeat Lease: which API servers call the webhook, and their clock skew. Pure.
  *
  * Replicas may reach different API servers, and the Lease holds one report. A recent report is therefore replaced only by its author, or by
- * one that is at least as bad. Earlier releases keep the annotations and ignore them.
+ * one that is at least as bad.
  */
 import { z } from 'zod';
 import { withAnnotations } from '../../kube-client/annotations.ts';

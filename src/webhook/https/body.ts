@@ -41,7 +41,7 @@ export class BodyReader {
         reservedBytes,
       });
     };
-    const reserve = (totalBytes: number): boolean => {
+    const tryReserve = (totalBytes: number): boolean => {
       const more = Math.max(0, totalBytes - reservedBytes);
       if (this.#bytesInFlight + more > bytesInFlightMax) return false;
       this.#bytesInFlight += more;
@@ -53,7 +53,7 @@ export class BodyReader {
       chunks.push(chunk);
       length += chunk.length;
       if (Math.max(length, declared) > bodyBytesMax) settle('size');
-      else if (!reserve(length)) settle('overload');
+      else if (!tryReserve(length)) settle('overload');
     };
     const onClose = (): void => settle('gone');
 
@@ -63,7 +63,7 @@ export class BodyReader {
     // follows every error, and cleans up.
     request.on('error', ignore);
     const expectedBytes = Math.max(requestBytesMin, Math.min(declared, bodyBytesMax));
-    if (!reserve(expectedBytes)) settle('overload');
+    if (!tryReserve(expectedBytes)) settle('overload');
     else request.on('data', onData).on('end', settle).on('close', onClose);
     return promise;
   }

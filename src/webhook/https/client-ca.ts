@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { Loop } from '../../runtime/loop.ts';
 import type { Logger, MonotonicClock, Sleep } from '../../runtime/ports.ts';
-import { messageOf, usageError } from '../../runtime/errors.ts';
+import { invalidFlagError, messageOf } from '../../runtime/errors.ts';
 
 /** LIMIT: a kubelet takes about a minute to update a mounted file anyway. It swaps a symlink, which a file watch would miss. */
 const pollMs = 2_000;
@@ -13,16 +13,13 @@ export class ClientCaFile {
   readonly #file: string;
   #pem: string;
 
-  /**
-   * Reads the file.
-   * @throws LockwardenError `UsageInvalid`, so that a replica with a wrong client CA file never replaces a working one
-   */
+  /** @throws LockwardenError `UsageInvalid`, so that a replica with a wrong client CA file never replaces a working one */
   constructor(file: string) {
     this.#file = file;
     try {
       this.#pem = certificatesIn(readFileSync(file, 'utf8'));
     } catch (error) {
-      throw usageError(`--client-ca-file does not take \`${file}\`: ${messageOf(error)}`);
+      throw invalidFlagError('--client-ca-file', file, messageOf(error));
     }
   }
 

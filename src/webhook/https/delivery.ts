@@ -19,21 +19,21 @@ export class Delivery {
   readonly #options: DeliveryOptions;
   readonly #socket: Socket;
   readonly #dueAt: number;
-  readonly #hadLeft: Promise<boolean>;
-  #hasWaited = false;
+  readonly #hadLeftBeforeAnswer: Promise<boolean>;
+  #isLaterTurn = false;
 
   constructor(options: DeliveryOptions, socket: Socket, timeoutMs: number) {
     this.#options = options;
     this.#socket = socket;
     this.#dueAt = options.pauses.earliestArrival(options.clock.monotonicMs()) + timeoutMs;
-    this.#hadLeft = this.#endsInThisTurn();
+    this.#hadLeftBeforeAnswer = this.#endsInThisTurn();
   }
 
   /** Whether the answer has reached its caller; false in doubt. Call this right after sending the answer. */
   async hasArrived(): Promise<boolean> {
     const { clock, load } = this.#options;
-    const mayBeLate = clock.monotonicMs() >= this.#dueAt || (this.#hasWaited && load.isBehind);
-    if (this.#hasEnded || (await this.#hadLeft)) return false;
+    const mayBeLate = clock.monotonicMs() >= this.#dueAt || (this.#isLaterTurn && load.isBehind);
+    if (this.#hasEnded || (await this.#hadLeftBeforeAnswer)) return false;
     if (!mayBeLate) return true;
     // Between these two, Node polls its sockets, and notices a connection that has ended.
     await setImmediate();
@@ -47,7 +47,7 @@ export class Delivery {
    */
   async #endsInThisTurn(): Promise<boolean> {
     await setImmediate();
-    this.#hasWaited = true;
+    this.#isLaterTurn = true;
     return this.#hasEnded;
   }
 

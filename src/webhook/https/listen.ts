@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { isIPv6, type AddressInfo, type Server } from 'node:net';
-import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
+import { FlagError, type FlagNamer, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
 
 /**
  * Makes a server listen, and resolves to the actual port; 0 asks for any free one. `flag` is the port's flag, for error messages.
@@ -14,21 +14,22 @@ export async function listenOn(server: Server, port: number, host: string, flag:
     return (server.address() as AddressInfo).port;
   } catch (cause) {
     const address = isIPv6(host) ? `[${host}]` : host;
-    const message = `cannot listen on \`${address}:${port}\`: ${reasonFor(cause, flag)}`;
-    throw new LockwardenError('ListenFailed', message, { cause });
+    const wording = (nameOf: FlagNamer): string =>
+      `cannot listen on \`${address}:${port}\`: ${reasonFor(cause, nameOf(flag), nameOf('--bind-address'))}`;
+    throw new FlagError('ListenFailed', wording, { cause });
   }
 }
 
-function reasonFor(error: unknown, flag: string): string {
+function reasonFor(error: unknown, portFlag: string, addressFlag: string): string {
   switch (systemErrorCodeOf(error)) {
     case 'EADDRINUSE':
-      return `the port is taken; stop what listens there or choose another ${flag}`;
+      return `the port is taken; stop what listens there or choose another ${portFlag}`;
     case 'EACCES':
-      return `not permitted; choose a ${flag} above 1023`;
+      return `not permitted; choose a ${portFlag} above 1023`;
     case 'EADDRNOTAVAIL':
     case 'EAFNOSUPPORT':
     case 'ENOTFOUND':
-      return 'no such address on this machine; choose a --bind-address of its own, or `0.0.0.0`';
+      return `no such address on this machine; choose a ${addressFlag} of its own, or \`0.0.0.0\``;
     default:
       return messageOf(error);
   }

@@ -49,17 +49,18 @@ export function answerUnchecked(
  * Answers a write whose check failed or timed out. It is still rejected if the request alone proves an early takeover, which needs no
  * memory and no lookup.
  */
-export function answerByStamps(
+export function answerFromRequestAlone(
   request: AdmissionRequest,
   why: string,
   settingsFor: (lock: LockRef) => Settings | null,
 ): AdmissionReviewResponse {
   try {
     const write = toLockWrite(request);
-    const settings = 'notALock' in write ? null : settingsFor(write.lock);
-    const decision =
-      'notALock' in write || settings === null ? null : decide(write, emptyDecisionFacts, settings);
-    if (decision?.outcome === 'Deny' && isEarlyTakeover(decision)) return answerOf(request.uid, decision);
+    if (!('notALock' in write)) {
+      const settings = settingsFor(write.lock);
+      const decision = settings && decide(write, emptyDecisionFacts, settings);
+      if (decision?.outcome === 'Deny' && isEarlyTakeover(decision)) return answerOf(request.uid, decision);
+    }
   } catch {
     // What made the check fail has thrown again, and is in the log already.
   }

@@ -54,15 +54,17 @@ interface LockMemoriesOptions {
 /** The locks that one watch covers: the kubelets' node Leases, or all other locks of one kind. */
 type LockWatchGroup = LockKind | 'NodeLease';
 
+type ShownListener = (
+  lock: LockRef,
+  before: ObservedStoredLock | null,
+  after: ObservedStoredLock | null,
+) => void;
+
 /** The lock table of a replica, kept up to date by watches, allowed writes and shared facts. */
 export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   readonly pauses = new ProcessPauseDetector();
   #onFacts: (lock: LockRef, facts: SharedLockFacts) => void = () => undefined;
-  readonly #shownListeners: ((
-    lock: LockRef,
-    before: ObservedStoredLock | null,
-    after: ObservedStoredLock | null,
-  ) => void)[] = [];
+  readonly #shownListeners: ShownListener[] = [];
   readonly #isNodeLease: (lock: LockRef) => boolean;
   readonly #listed = new Set<LockWatchGroup>();
   /** The groups whose watch has timed out. */
@@ -94,9 +96,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** Adds a listener for changes of a stored lock, where null means no object. It must be fast, because it runs on each renewal. */
-  onShown(
-    listener: (lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null) => void,
-  ): void {
+  onShown(listener: ShownListener): void {
     this.#shownListeners.push(listener);
   }
 
@@ -130,14 +130,14 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** The stored lock if it is held and no replica knows which pod wrote its holder; otherwise null. */
-  withUnknownAuthor(lock: LockRef): ObservedStoredLock | null {
+  storedIfPodUnknown(lock: LockRef): ObservedStoredLock | null {
     const { stored, known } = this.memoryOf(lock);
     return stored?.holder != null && holderPodsOf(stored, known.holderPodFacts).length === 0 ? stored : null;
   }
 
   /** Records a pod that was found from the holder's identity, unless the holder changed or its pod became known meanwhile. */
   found(lock: LockRef, stored: ObservedStoredLock, pod: PodRef): void {
-    if (this.withUnknownAuthor(lock)?.term === stored.term)
+    if (this.storedIfPodUnknown(lock)?.term === stored.term)
       this.#change(lock, { kind: 'found', stored, pod });
   }
 
@@ -235,7 +235,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     for (const entry of this.#absent) {
       const { lock, memory } = entry;
       if (memory.stored !== null) this.#absent.delete(entry);
-      if (memory.stored !== null || !isUnguarded(memory, at, this.serverTimeAt(at))) continue;
+      if (memory.stored !== null || !isLeaseOver(memory, at, this.serverTimeAt(at))) continue;
       // The watch may still show a recently allowed write, such as the lock's creation.
       if (memory.admitted.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(lock);
@@ -253,8 +253,8 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 
   #change(lock: LockRef, event: LockMemoryEvent): void {
     this.#apply(this.touch(lock), event);
-    const quietest = this.surplus();
-    if (quietest !== undefined) this.#evict(quietest);
+    const longestUnchanged = this.surplus();
+    if (longestUnchanged !== undefined) this.#evict(longestUnchanged);
   }
 
   #apply(entry: LockEntry<Notes>, event: LockMemoryEvent): void {
@@ -286,10 +286,10 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 }
 
 /** Whether a deleted lock's lease no longer keeps others from creating it again. It does so for at most one lease duration. */
-function isUnguarded({ tombstone, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
+function isLeaseOver({ tombstone, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
   if (tombstone === null) {
-    const { attribution = 'system', spentBy = 0 } = known.deleted ?? {};
-    return isLegitimateEnd(attribution) || (serverNow !== null && serverNow.min >= spentBy);
+    const { attribution = 'system', expiredBy = 0 } = known.deleted ?? {};
+    return isLegitimateEnd(attribution) || (serverNow !== null && serverNow.min >= expiredBy);
   }
   const { state, since } = tombstone.promise;
   const durationMs = state.reading.kind === 'record' ? state.reading.record.leaseDurationMs : null;

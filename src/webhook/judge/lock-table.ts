@@ -49,6 +49,7 @@ export class LockEntry<Notes = unknown> {
   notes: Notes | null = null;
   /** Whether this Lease, which has no holder, seems to belong to a program that never writes a lease duration. */
   isDurationless = false;
+  /** The memory in either form. Only the full form has the key `stored`. */
   #kept: LockMemory | FlattenedLockMemory = emptyLockMemory;
 
   constructor(lock: LockRef) {
@@ -64,9 +65,9 @@ export class LockEntry<Notes = unknown> {
   apply(...events: readonly LockMemoryEvent[]): { readonly before: LockMemory; readonly after: LockMemory } {
     const before = this.memory;
     const after = events.reduce(nextLockMemory, before);
-    const small = flattenLockMemory(after);
-    if (small === null || 'stored' in this.#kept) this.#kept = small ?? after;
-    else Object.assign(this.#kept, small);
+    const flat = flattenLockMemory(after);
+    if (flat === null || 'stored' in this.#kept) this.#kept = flat ?? after;
+    else Object.assign(this.#kept, flat);
     return { before, after };
   }
 

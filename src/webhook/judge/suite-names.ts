@@ -1,6 +1,7 @@
 /**
- * Decides on a write in a namespace of `lockwarden test --cluster` under the names that the suite uses. So conditions see what they see in
- * production, and a message has the same length, and with it the same details.
+ * `lockwarden test --cluster` runs a test suite in temporary namespaces, each of which stands for one that the suite names. This file
+ * decides on a write there as if it had the suite's names. So the conditions of policies see what they see in production, and a message has
+ * the same length, and with it the same details.
  */
 import { decide } from '../../core/decide.ts';
 import type { PodRef } from '../../core/facts.ts';
@@ -16,15 +17,15 @@ export function decideAsInSuite(standsFor: Rename): typeof decide {
   return (write, facts, settings) => {
     if (standsFor(write.lock.namespace) === null) return decide(write, facts, settings);
     const realNames = new Map<string, string>();
-    const noting = (rename: Rename) => (text: string) => {
+    const rememberingRealName = (rename: Rename) => (text: string) => {
       const name = rename(text);
       if (name !== null && name !== text) realNames.set(name, text);
       return name;
     };
-    const show = noting((text) => withSuiteNames(text, noting(standsFor)));
-    const shown = <T>(value: T): T => mapStrings(value, show) as T;
+    const toSuiteName = rememberingRealName((text) => withSuiteNames(text, rememberingRealName(standsFor)));
+    const renamed = <T>(value: T): T => mapStrings(value, toSuiteName) as T;
     const { lock, requester } = write;
-    const decision = decide({ ...write, ...shown({ lock, requester }) }, shown(facts), shown(settings));
+    const decision = decide({ ...write, ...renamed({ lock, requester }) }, renamed(facts), renamed(settings));
 
     // INVARIANT: what the replica remembers, looks up or counts is the test's own, and never a namesake in production.
     const real = (name: string): string => realNames.get(name) ?? name;

@@ -38,7 +38,6 @@ const unreadableUntilLengthMax = 40;
 
 const bindingType = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
 
-/** Where the RoleBinding of a suspension is stored. */
 export function suspensionPlace(namespace: string): ObjectLocation<RoleBinding> {
   return { ...roleBindings, namespace, name: suspensionName };
 }

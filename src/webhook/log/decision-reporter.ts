@@ -28,7 +28,7 @@ export interface RecordListener {
   changed(namespace: string, atMs: number): void;
   /** Hears of a period in which writes may have been rejected or stored without a record. */
   answeredLate?(period: { fromMs: number; toMs: number }): void;
-  /** Hears of a period in which calls of API servers may have been taken for those of strangers, and so have no record. */
+  /** Hears of a period in which calls of API servers may not have been recognised (`replica/missed-key.ts`), and so have no record. */
   missedKey?(period: { fromMs: number; toMs: number }): void;
 }
 
@@ -47,7 +47,6 @@ interface DecisionReporterOptions {
     exists(lock: LockRef, at: MonotonicMs): boolean;
   };
   readonly store: Pick<PolicyStore, 'effectiveFor'>;
-  /** Counts a rejection for the status of the policy that caused it. */
   readonly policies: { countRejection(policy: string): void };
   /** Counts the records that exceed the rate limits. */
   readonly dropped: Pick<Counter<'record'>, 'inc'>;

@@ -18,6 +18,7 @@ const text = z.string().max(recordTextLengthMax);
 const textOrNull = text.nullable();
 const msOrNull = z.int().min(0).nullable();
 const reason = z.enum(Object.keys(reasonDescriptions) as ViolationReason[]);
+const reasons = z.array(reason).max(Object.keys(reasonDescriptions).length);
 const instant = z.iso.datetime({ precision: 3 });
 
 /**
@@ -41,22 +42,15 @@ export const rejectionRecordSchema = z.strictObject({
   enforcement: z
     .enum(enforcementActions)
     .describe('Result: Deny (rejected), Warn (allowed with a warning) or Audit (allowed and recorded).'),
-  rule: text.describe('Clause in docs/semantics.md for the most severe violation.'),
+  rule: text.describe('Clause in docs/reference/rules.md for the most severe violation.'),
   reason: reason.describe('Reason of the most severe violation.'),
-  alsoViolated: z
-    .array(reason)
-    .max(Object.keys(reasonDescriptions).length)
-    .describe('Reasons of the other violations of the same write.'),
-  neverRefusedFor: z
-    .array(reason)
-    .max(Object.keys(reasonDescriptions).length)
+  alsoViolated: reasons.describe('Reasons of the other violations of the same write.'),
+  neverRefusedFor: reasons
     .optional()
     .describe(
       'Reasons that would not reject this write even if set to Deny, such as a suspicion without proof.',
     ),
-  relaxedFor: z
-    .array(reason)
-    .max(Object.keys(reasonDescriptions).length)
+  relaxedFor: reasons
     .optional()
     .describe('Reasons that a policy has set to Warn or Audit, whatever the cluster’s default is.'),
   policy: text.describe('Source of the rules: `built-in defaults` or a policy.'),

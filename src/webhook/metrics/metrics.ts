@@ -37,18 +37,6 @@ const durationBuckets = [
 /** LIMIT: from one ConfigMap write and its watch event to the delay during a flood of holder changes. */
 const windowBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 
-/**
- * Creates the metrics, and the Prometheus client's process metrics if asked. Those cannot be removed, so add them only once per process.
- */
-export function createMetrics(
-  clock: Pick<Clock, 'monotonicMs'>,
-  { processMetrics }: { readonly processMetrics: boolean },
-): Metrics {
-  const metrics = new Metrics(clock);
-  if (processMetrics) collectDefaultMetrics({ register: metrics.registry });
-  return metrics;
-}
-
 export class Metrics {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly registry = new MetricRegistry();
@@ -275,5 +263,11 @@ export class Metrics {
     const secondsSince = (at: number | null) =>
       at === null ? null : (this.#clock.monotonicMs() - at) / 1000;
     return { follow: (read, labels) => gauge.follow(() => secondsSince(read()), labels) };
+  }
+
+  /** Adds the Prometheus client's process metrics. They cannot be removed, so add them only once per process. */
+  addProcessMetrics(): this {
+    collectDefaultMetrics({ register: this.registry });
+    return this;
   }
 }

@@ -1,13 +1,13 @@
 /** Helpers for composing CEL expressions from readable parts. */
 
-/** A variable of an admission policy. Later expressions refer to it as `variables.NAME`. */
-export interface Variable {
+/** A match condition, or a variable of an admission policy, to which later expressions refer as `variables.NAME`. */
+export interface NamedCel {
   readonly name: string;
   readonly expression: string;
 }
 
 /** Turns named expressions into the variables of an admission policy, in the order of the keys. */
-export function celVariablesOf(expressions: Readonly<Record<string, string>>): readonly Variable[] {
+export function celVariablesOf(expressions: Readonly<Record<string, string>>): readonly NamedCel[] {
   return Object.entries(expressions).map(([name, expression]) => ({ name, expression }));
 }
 

@@ -11,13 +11,14 @@
  * could fail (`&&` short-circuits). Times are compared as text; only the API server's own managedFields timestamps are parsed.
  *
  * A write that skips the webhook can do little harm: it keeps holder and duration, moves the renew time forward and at most a minute past
- * the API server's time, and adds no managedFields timestamp except the one that the API server wrote for it.
+ * the API server's time, and adds no managedFields timestamp except the one that the API server wrote for it. Only of an
+ * overlong managedFields list is less checked (`stampedByThisWrite`).
  */
 import { canaryLeaseName, canaryIdentities } from '../../core/names/canary.ts';
 import { controlPlaneDeleters } from '../../core/holder/identity.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { excludedNamespaces, openShiftNamespacePrefix } from '../../policy/built-in.ts';
-import { all, any, hasNameCel, isUpdateCel, celList, celString, not } from './cel.ts';
+import { all, any, hasNameCel, isUpdateCel, celList, celString, not, type NamedCel } from './cel.ts';
 import {
   newLeaseCel,
   oldLeaseCel,
@@ -29,11 +30,6 @@ import {
   type OwnershipCel,
 } from './lease-cel.ts';
 import { isSuspendedCel } from './suspension.ts';
-
-interface MatchCondition {
-  readonly name: string;
-  readonly expression: string;
-}
 
 /** An object that is known not to be a lock, so that its writes skip the webhook. */
 export interface NonLockObjectRef {
@@ -85,7 +81,7 @@ const anyRenewTimeMember = celString('"renewTime": ?"[0-9]{4}-[-0-9T :.Z+]{14,40
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/cel/compile.go (BuildRequestType: `dryRun` may be
  * absent)
  */
-export const canaryMatchConditions: readonly MatchCondition[] = [
+export const canaryMatchConditions: readonly NamedCel[] = [
   { name: 'the-canary', expression: `request.?name.orValue('') == ${celString(canaryLeaseName)}` },
   { name: 'a-dry-run', expression: 'request.?dryRun.orValue(false) == true' },
 ];
@@ -94,7 +90,7 @@ export const canaryMatchConditions: readonly MatchCondition[] = [
  * The condition that keeps one of the canary's identities from the webhook during a suspension. A probe that arrives in spite of it also
  * proves that lockwarden is not suspended, which saves reading the RoleBinding.
  */
-export function unlessSuspendedCondition(ownNamespace: string): MatchCondition {
+export function unlessSuspendedCondition(ownNamespace: string): NamedCel {
   const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryIdentities.unlessSuspended)}`;
   return {
     name: 'no-probe-while-suspended',
@@ -108,9 +104,10 @@ export function lockMatchConditions(
   name: LockMatchConditionName,
   notLocks: readonly NonLockObjectRef[],
   ownNamespace: string,
-): readonly MatchCondition[] {
+): readonly NamedCel[] {
   const plain = group === 'leases' ? plainLeaseRenewal : any(plainRecordRenewal, untouchedRecord);
-  const withAnyClock = group === 'leases' ? leaseRenewal : any(recordRenewal, untouchedRecord);
+  const withAnyClock =
+    group === 'leases' ? leaseRenewalByAnyClock : any(recordRenewalByAnyClock, untouchedRecord);
   const renewals = { isPlain: all(isUpdateCel, plain), isAny: all(isUpdateCel, withAnyClock) };
   const terms = termsByCondition(renewals, isSuspendedCel(ownNamespace))[name];
   if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
@@ -234,7 +231,7 @@ const plainLeaseRenewal = all(
 );
 
 /** A renewal by a holder whose clock may be far ahead, or may have been set back. */
-const leaseRenewal = all(
+const leaseRenewalByAnyClock = all(
   keepsSpecFieldCel('holderIdentity'),
   keepsSpecFieldCel('leaseDurationSeconds'),
   newLeaseCel.isHeld,
@@ -262,7 +259,8 @@ const smallRecords = all(
  * Matches a renewal of a ConfigMap or Endpoints lock. In the leader annotation, everything but the value of its one renew time stays the
  * same, byte for byte. So the JSON need not be parsed, and nothing can be smuggled in that some client would read differently.
  * `[x].exists(name, ...)` binds a search result to a name, which is cheaper than searching again. If the new text has exactly one renew
- * time and the surrounding text is equal, the old text has exactly one too.
+ * time and the surrounding text is equal, the old text has exactly one too. `timesAgree` compares `now[0]`, the new renew
+ * time, with `then`, the old one.
  */
 function renewsRecord(member: string, timesAgree: readonly string[], renewTimeSecond?: string): string {
   return all(
@@ -292,7 +290,7 @@ const plainRecordRenewal = renewsRecord(
 );
 
 /** A renewal whatever the holder's clock and time zone. */
-const recordRenewal = renewsRecord(anyRenewTimeMember, ["then != ''", 'now[0] != then']);
+const recordRenewalByAnyClock = renewsRecord(anyRenewTimeMember, ["then != ''", 'now[0] != then']);
 
 /**
  * A write that changes other things than the leader annotation (data, subsets, labels). The managedFields entries that own the annotation

@@ -49,7 +49,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   };
 }
 
-/** Whether an admission policy or a webhook stops during a suspension. One that an earlier release has written may go on rejecting. */
+/** Whether an admission policy or a webhook stops during a suspension. One that a user has printed or edited may go on rejecting. */
 export function hasSuspensionCheck(object: unknown): boolean {
   return JSON.stringify(object).includes(celString(suspensionName));
 }

@@ -1,4 +1,7 @@
-/** The copy of the webhook configuration without its key, which the leader publishes for users who may not read the original. Pure. */
+/**
+ * The ConfigMap in which the leader publishes a copy of the webhook configuration, for users who may not read the original. The copy lacks
+ * the secret key by which replicas recognise API servers. Pure.
+ */
 import { isObject, parseJson } from '../../core/locks/json.ts';
 import { withoutCallKey } from '../../core/names/call-path.ts';
 import type { ConfigMap, WebhookConfiguration } from '../../kube-client/objects.ts';
@@ -11,7 +14,6 @@ const dataKey = 'configuration.json';
  */
 const annotationMax = 256;
 
-/** The data of the ConfigMap with the copy. */
 export function webhookCopyOf(configuration: WebhookConfiguration): Readonly<Record<string, string>> {
   const { annotations = {}, managedFields = [], ...others } = configuration.metadata ?? {};
   const metadata = {

@@ -19,13 +19,14 @@ export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port:
   return { kind: 'url', url: url.href };
 }
 
-/** The one host name that API servers verify in the webhook's certificate. They drop a final dot first. */
+/** The one host name that API servers verify in the webhook's certificate: without a final dot, or the brackets of an IPv6 address. */
 export function webhookTlsServerName({ webhookUrl, namespace }: Config): string {
   return webhookUrl?.hostname.replace(/^\[|[\].]$/g, '') ?? `${serviceName}.${namespace}.svc`;
 }
 
 /**
- * The host names for the certificates that lockwarden issues. Replicas of earlier releases reject one without the `.cluster.local` name.
+ * The host names for the certificates that lockwarden issues. A replica of version 0.9.0, which may run during a rollout or a rollback,
+ * serves no certificate that lacks the name with `.cluster.local`.
  */
 export function certificateHostnames(config: Config): readonly string[] {
   const host = webhookTlsServerName(config);

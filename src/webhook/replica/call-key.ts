@@ -11,10 +11,7 @@ import { isWrittenWithoutKey } from './without-key.ts';
 export class CallKey {
   /** The key that was last seen in the configuration. It outlasts a tool that erases the entries, but not the object itself. */
   #stored: string | null = null;
-  /**
-   * The key that this replica writes in its term. It does not follow the watch, because a leader would otherwise answer each late event by
-   * writing the key before.
-   */
+  /** The key that this replica writes as leader. It ignores the watch, or a late event would make it write an older key again. */
   #written: string | null = null;
   #configurationUid: string | undefined;
   #believesEverybody = false;
@@ -28,7 +25,10 @@ export class CallKey {
   see(configuration: WebhookConfiguration | null): void {
     const uid = configuration?.metadata?.uid;
     const isOtherObject = this.#configurationUid !== undefined && uid !== this.#configurationUid;
-    if (isOtherObject) this.#forget();
+    if (isOtherObject) {
+      this.#stored = null;
+      this.#written = null;
+    }
     this.#configurationUid = uid;
     this.#stored = storedCallKeyOf(configuration) ?? this.#stored;
     this.#believesEverybody = isWrittenWithoutKey(configuration);
@@ -45,7 +45,7 @@ export class CallKey {
   }
 
   /** Whether a call to this path is taken for that of an API server. */
-  believes(path: string): boolean {
+  isFromApiServer(path: string): boolean {
     return this.#believesEverybody || this.#isKnown(callKeyIn(path));
   }
 
@@ -57,11 +57,6 @@ export class CallKey {
 
   #isKnown(given: string | null): boolean {
     return isSameKey(given, this.#stored) || isSameKey(given, this.#written);
-  }
-
-  #forget(): void {
-    this.#stored = null;
-    this.#written = null;
   }
 }
 

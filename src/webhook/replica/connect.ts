@@ -1,4 +1,5 @@
 /** A replica's first requests to the API server, before any watch starts. */
+import { deleteWebhookStep } from '../../core/step.ts';
 import { isKubeError, isTransientError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import { withoutCallKey } from '../../core/names/call-path.ts';
@@ -11,6 +12,7 @@ import { readOwnUsername } from '../../kube-client/own-user.ts';
 import { create, sendObjectRequest, get } from '../../kube-client/requests.ts';
 import { leases, namespaces } from '../../kube-client/resources.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
+import { formatStep } from '../../text/print/advice.ts';
 import type { PickDependencies } from './context.ts';
 
 type Options = PickDependencies<
@@ -49,7 +51,7 @@ async function connectOnce(options: Options, signal: AbortSignal): Promise<void>
   if (other !== null) {
     throw new LockwardenError(
       'AlreadyGuarded',
-      `another lockwarden protects this cluster already, through ${other}, so this one ends and has changed nothing; if the other is gone, run \`kubectl delete validatingwebhookconfiguration lockwarden\`, and remove its stand-in as \`lockwarden serve --help\` says`,
+      `another lockwarden protects this cluster already, through ${other}, so this one ends and has changed nothing; if the other is gone, run \`${formatStep(deleteWebhookStep, 'user')}\`, and remove its stand-in as \`lockwarden serve --help\` says`,
     );
   }
   if (options.isStandalone) await createNamespace(options, signal);
@@ -69,7 +71,7 @@ async function createNamespace({ config, client, logger }: Options, signal: Abor
     logger.info({ namespace: config.namespace }, 'namespace created');
   } catch (error) {
     // The namespace may exist although creating it is forbidden. If it does not, the canary reports that later.
-    if (!isKubeError(error, 'already-exists') && !isKubeError(error, 'forbidden')) throw error;
+    if (!isKubeError(error, 'already-exists', 'forbidden')) throw error;
   }
 }
 
@@ -94,9 +96,9 @@ async function otherInstallation({ config, client }: Options, signal: AbortSigna
   if (port !== 0 && url === webhookUrl.href) return null;
   // What a killed process has left behind may be replaced. A living one still renews the heartbeat.
   const heartbeat = { ...leases, namespace, name: heartbeatLeaseName };
-  const answer = await sendObjectRequest(client, heartbeat, { method: 'GET', signal })
-    .catch(nullOnErrorKind('not-found'))
-    .catch(nullOnErrorKind('forbidden'));
+  const answer = await sendObjectRequest(client, heartbeat, { method: 'GET', signal }).catch(
+    nullOnErrorKind('not-found', 'forbidden'),
+  );
   const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(answer?.object.spec);
   const endsMs = (parseTimestampMs(renewTime) ?? 0) + durationSeconds * 1000;
   const isAlive = holder !== '' && holder !== replicaName && endsMs > (answer?.dateMs ?? 0);

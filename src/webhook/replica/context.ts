@@ -38,7 +38,7 @@ export interface ReplicaDependencies {
     suspension: Suspension | null;
     isTurnedOff: boolean;
     /** When a probe last showed that lockwarden is not suspended, on the monotonic clock. */
-    unsuspendedAt: number;
+    seenNotSuspendedAt: number;
   };
   readonly readiness: Readiness;
   readonly failures: TaskFailureTracker;
@@ -86,7 +86,7 @@ export function createReplicaDependencies(
     identity: { cluster: null, username: null, port: config.port },
     ownNamespace: config.namespace,
     nowMs: () => serverTime.estimateMs,
-    controls: { suspension: null, isTurnedOff: false, unsuspendedAt: -Infinity },
+    controls: { suspension: null, isTurnedOff: false, seenNotSuspendedAt: -Infinity },
     readiness,
     failures: new TaskFailureTracker(config, environment),
     sync: new InitialSync(readiness, sleep),

@@ -1,6 +1,6 @@
 /** Notices that another writer keeps emptying the webhook configuration, as a tool does that replaces objects with their manifests. Pure. */
 import type { KubeObject, WebhookConfiguration } from '../../kube-client/objects.ts';
-import type { ReplicaTaskFailure } from './tasks.ts';
+import type { FailureReason } from './tasks.ts';
 
 /**
  * LIMIT: how often within `windowMs` the configuration must be emptied before that is reported. A person who replaces the manifests does
@@ -12,10 +12,8 @@ const windowMs = 10 * 60_000;
 const lastsMsMin = 60_000;
 
 const clause = 'another writer keeps emptying it';
-const nameStart = `${clause}, with the field manager `;
 
-export interface RepeatedEmptying {
-  readonly reason: string;
+export interface RepeatedEmptying extends FailureReason {
   /** If the configuration is not emptied again within this time, the writer has stopped. */
   readonly lastsMs: number;
 }
@@ -36,15 +34,18 @@ export class EmptyingCounter {
     if (!hadWebhooks || hasWebhooks) return null;
     const earlier = this.#recentTimes(nowMs);
     this.#times = [...earlier, nowMs].slice(-timesMin);
-    this.#writer = writerOf(before, configuration) ?? (earlier.length === 0 ? undefined : this.#writer);
+    const earlierWriter = earlier.length === 0 ? undefined : this.#writer;
+    this.#writer = writerOf(before, configuration) ?? earlierWriter;
     if (this.#times.length < timesMin) return null;
     return {
-      reason: this.#writer === undefined ? clause : `${nameStart}${this.#writer}`,
+      reason: this.#writer === undefined ? clause : `${clause}, with the field manager ${this.#writer}`,
+      cause: 'Emptied',
+      writer: this.#writer,
       lastsMs: Math.max(lastsMsMin, 1.5 * (nowMs - (earlier.at(-1) ?? nowMs))),
     };
   }
 
-  /** Whether the next emptying would be reported without a name. */
+  /** Whether the next emptying would be reported, but without the name of its writer. */
   lacksName(nowMs: number): boolean {
     return this.#writer === undefined && this.#recentTimes(nowMs).length >= timesMin - 1;
   }
@@ -61,17 +62,4 @@ function writerOf(before: KubeObject, after: KubeObject): string | undefined {
     ({ manager, time }) =>
       manager !== 'lockwarden' && !known.some((each) => each.manager === manager && each.time === time),
   )?.manager;
-}
-
-/**
- * Whether a failure says that another writer keeps emptying the configuration.
- * INVARIANT: the words of the reason stay, because commands of other releases look for them.
- */
-export function isEmptying({ task, reason }: ReplicaTaskFailure): boolean {
-  return task === 'WebhookConfiguration' && reason.startsWith(clause);
-}
-
-/** The field manager that a replica has seen to empty the configuration. */
-export function emptierIn({ reason }: ReplicaTaskFailure): string | null {
-  return reason.startsWith(nameStart) ? reason.slice(nameStart.length) : null;
 }

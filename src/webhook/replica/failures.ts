@@ -1,6 +1,6 @@
 /** Tracks which tasks of this replica are failing, and why, until each works again. Commands, status conditions and metrics show that. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isPermanentRejection } from '../../kube-client/errors.ts';
+import { describeDenial, isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
 import { observeRequests } from '../../kube-client/observed-client.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import type { ServeConfig } from './config.ts';
@@ -8,6 +8,7 @@ import { messageOf } from '../../runtime/errors.ts';
 import {
   failureReasonLengthMax,
   replicaTaskNames,
+  type FailureReason,
   type ReplicaTaskFailure,
   type ReplicaTask,
 } from './tasks.ts';
@@ -103,17 +104,17 @@ export class TaskFailureTracker {
    */
   failed(task: ReplicaTask, error: unknown, part = '', lastsMs = Infinity): void {
     const isPermanent = task === 'Features' || isPermanentRejection(error);
-    this.#note(task, error, { part, lastsMs, isPermanent });
+    this.#note(task, failureReasonOf(error), { part, lastsMs, isPermanent });
   }
 
   /** Like `failed`, for a fault that is already known to persist. */
-  failedForCertain(task: ReplicaTask, reason: string, part: string, lastsMs: number): void {
+  failedForCertain(task: ReplicaTask, reason: FailureReason, part: string, lastsMs: number): void {
     this.#note(task, reason, { part, lastsMs, isPermanent: true });
   }
 
   #note(
     task: ReplicaTask,
-    error: unknown,
+    why: FailureReason,
     { part, lastsMs, isPermanent }: { part: string; lastsMs: number; isPermanent: boolean },
   ): void {
     const key = `${task} ${part}`;
@@ -122,11 +123,8 @@ export class TaskFailureTracker {
     if (hasEnded) this.#entries.delete(key);
     const { since = now, failure: before = null } = this.#entries.get(key) ?? {};
     const counts = before !== null || isPermanent || now - since >= lastingMs;
-    const failure = {
-      replica: this.#config.replicaName,
-      task,
-      reason: printable(messageOf(error), failureReasonLengthMax),
-    };
+    const reason = printable(why.reason, failureReasonLengthMax);
+    const failure = { replica: this.#config.replicaName, task, ...why, reason };
     this.#entries.set(key, { since, endsAt: now + lastsMs, failure: counts ? failure : null });
     if (counts && before === null) this.#onChange();
   }
@@ -143,4 +141,12 @@ export class TaskFailureTracker {
     this.#entries.delete(key);
     if (before !== null) this.#onChange();
   }
+}
+
+function failureReasonOf(error: unknown): FailureReason {
+  const reason = messageOf(error);
+  if (!(error instanceof KubeError)) return { reason, cause: 'Other' };
+  if (error.missing !== null)
+    return { reason, cause: 'PermissionMissing', denial: describeDenial(error.missing) };
+  return { reason, cause: error.status === 401 ? 'TokenRejected' : 'RequestFailed' };
 }

@@ -7,7 +7,7 @@ import { messageOf } from '../../runtime/errors.ts';
 import { Loop } from '../../runtime/loop.ts';
 import type { PickDependencies } from './context.ts';
 
-/** LIMIT: how soon new data is published. A new CA is not used before API servers have had longer than this to load it. */
+/** LIMIT: how soon new data is published. One such ConfigMap has the CA bundle, and a rotation waits longer before it uses a new CA. */
 const tickMs = 1_000;
 /** LIMIT: how soon a ConfigMap is restored that somebody has deleted or edited. */
 const rewriteMs = 60_000;

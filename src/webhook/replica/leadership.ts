@@ -5,12 +5,12 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { leases } from '../../kube-client/resources.ts';
-import type { ElectionConfig } from './config.ts';
 import { Elector, leaseLock, type Term } from '../../election/elector.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import { withWatchedReads } from '../../election/watched-lock.ts';
 import { ownElectionLeaseName } from './names.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
+import type { ElectionTiming } from '../../election/timing.ts';
 
 /** LIMIT: client-go's default retry period, so a replica rejoins without extra delay. */
 const rejoinMs = 2_000;
@@ -48,7 +48,7 @@ export class Leadership {
   }
 
   wakeTasks(): void {
-    for (const task of this.#tasks) task.wake();
+    for (const task of this.#tasks) task.wake?.();
   }
 
   /** Stops the tasks and releases the Lease, so that another replica can take over at once. */
@@ -61,7 +61,7 @@ export class Leadership {
     await Promise.all(this.#tasks.map((task) => task.run(term)));
   }
 
-  async #campaign(election: ElectionConfig, signal: AbortSignal): Promise<void> {
+  async #campaign(election: ElectionTiming, signal: AbortSignal): Promise<void> {
     const { config, logger, sleep } = this.#options;
     const identity = `${config.replicaName}_${randomUUID()}`;
     const backoff = new Backoff({ baseMs: rejoinMs });
@@ -87,7 +87,7 @@ export class Leadership {
     await observed.stop();
   }
 
-  #createElector(election: ElectionConfig, identity: string, observed: SingleObjectWatch<Lease>): Elector {
+  #createElector(election: ElectionTiming, identity: string, observed: SingleObjectWatch<Lease>): Elector {
     const { config, metrics, readiness, clock, sleep, logger, events, electionClient: api } = this.#options;
     const lease = { namespace: config.namespace, name: ownElectionLeaseName };
     const forgetLeader = (): void =>

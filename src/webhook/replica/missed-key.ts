@@ -1,6 +1,7 @@
 /**
- * Reads the webhook configuration directly when a call has a key that this replica does not know, because its watch may be behind. If an
- * API server's call was taken for a stranger's meanwhile, or may have been, that is reported as a gap in the records.
+ * API servers prove themselves by a key from the webhook configuration (`call-key.ts`). If a call has an unknown key, this reads the
+ * configuration directly, because its watch may be behind. If an API server's call may have gone unrecognised meanwhile, and so unrecorded,
+ * that is reported as a gap in the records.
  */
 import { Loop } from '../../runtime/loop.ts';
 import type { CallKey } from './call-key.ts';
@@ -24,30 +25,21 @@ interface Options extends PickDependencies<'failures' | 'nowMs' | 'sleep'> {
   readonly onGap: (period: { readonly fromMs: number; readonly toMs: number }) => void;
 }
 
-export class MissedKeyCheck {
+export class MissedKeyCheck extends Loop {
   readonly #options: Options;
-  readonly #loop: Loop;
   /** Resolves when the next read has worked. Null while no call has asked for one. */
   #nextRead: PromiseWithResolvers<'read'> | null = null;
   /** Since when calls with an unknown key were answered without a read, and the key that was known then. */
   #doubt: { readonly sinceMs: number; readonly key: string | null } | null = null;
 
   constructor(options: Options) {
-    this.#options = options;
-    this.#loop = new Loop({
+    super({
       check: (signal) => this.#check(signal),
       onError: (error) => this.#failed(error),
       backoff,
       sleep: options.sleep,
     });
-  }
-
-  start(): void {
-    this.#loop.start();
-  }
-
-  stop(): Promise<void> {
-    return this.#loop.stop();
+    this.#options = options;
   }
 
   /** Waits briefly for a read that shows whether the key in this path is the stored one. */
@@ -56,13 +48,13 @@ export class MissedKeyCheck {
     const sinceMs = Math.floor(nowMs());
     this.#nextRead ??= Promise.withResolvers();
     const read = this.#nextRead.promise;
-    this.#loop.wake();
+    this.wake();
     const waiting = new AbortController();
     const outcome = await Promise.race([read, sleep(waitMs, waiting.signal)]);
     waiting.abort();
     if (outcome === 'read' || !callKey.isUnknownIn(path)) return;
     this.#doubt ??= { sinceMs, key: callKey.stored };
-    this.#loop.wake();
+    this.wake();
   }
 
   async #check(signal: AbortSignal): Promise<number> {
@@ -91,7 +83,7 @@ export class MissedKeyCheck {
     const { failures, nowMs, onGap } = this.#options;
     if (this.#doubt === null) return;
     const reason = `a call had a key that it does not know, and it cannot read the webhook configuration: ${messageOf(error)}`;
-    failures.failedForCertain('CallKey', reason, '', failureLastsMs);
+    failures.failedForCertain('CallKey', { reason, cause: 'Other' }, '', failureLastsMs);
     onGap({ fromMs: this.#doubt.sinceMs, toMs: Math.ceil(nowMs()) + failureLastsMs });
   }
 }

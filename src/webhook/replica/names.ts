@@ -1,13 +1,18 @@
 /** Names by which replicas and commands find lockwarden's own objects. */
 
-/** The Lease of the replicas' own election. */
 export const ownElectionLeaseName = 'lockwarden';
 
-/** The stand-in's admission policies and bindings: `locks` rejects thefts, and `heartbeat` protects the heartbeat. */
+/** The stand-in's admission policies: `locks` rejects thefts, and `heartbeat` protects the heartbeat. */
 export const standInPolicyNames = {
   locks: 'lockwarden-switch',
   heartbeat: 'lockwarden-guard',
 } as const;
+
+/** The names of the stand-in's bindings, by the name of the policy that each binds. */
+export const confiningBindingNames: Readonly<Record<string, string>> = {
+  [standInPolicyNames.locks]: 'lockwarden-stand-in',
+  [standInPolicyNames.heartbeat]: 'lockwarden-heartbeat',
+};
 
 /** The ConfigMaps in which replicas store their reports. */
 export const lockoutsConfigMapName = 'lockwarden-lockouts';

@@ -11,7 +11,7 @@ import {
   summaryConfigMapName,
   bypassesConfigMapName,
   lockoutsConfigMapName,
-  standInPolicyNames,
+  confiningBindingNames,
   ownElectionLeaseName,
 } from './names.ts';
 import { replicasConfigMapName } from './presence.ts';
@@ -28,7 +28,7 @@ const patientMs = 70_000;
  * The task that needs each object, by `resource/name`, or by resource alone. Shared facts and fences are not listed: the writer of the
  * facts reports its own failures, and fences report theirs in status conditions.
  */
-const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
+const tasksByObject = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   ['secrets', ['Certificates', urgentMs]],
   [`validatingwebhookconfigurations/${webhookConfigurationName}`, ['WebhookConfiguration', urgentMs]],
   [`leases/${ownElectionLeaseName}`, ['Election', urgentMs]],
@@ -38,9 +38,10 @@ const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   [`configmaps/${bypassesConfigMapName}`, ['BypassReports', urgentMs]],
   [`configmaps/${lockoutsConfigMapName}`, ['LockoutReports', patientMs]],
   [`configmaps/${summaryConfigMapName}`, ['Summary', patientMs]],
-  ...['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].flatMap((resource) =>
-    Object.values(standInPolicyNames).map((name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const),
-  ),
+  ...Object.entries(confiningBindingNames).flatMap(([policy, binding]) => [
+    [`validatingadmissionpolicies/${policy}`, ['StandIn', patientMs]] as const,
+    [`validatingadmissionpolicybindings/${binding}`, ['StandIn', patientMs]] as const,
+  ]),
 ]);
 
 interface OwnObjectRequest {
@@ -55,16 +56,17 @@ export function classifyOwnRequest(
   { method, path, query = {}, body }: KubeRequest,
   ownNamespace: string,
 ): OwnObjectRequest | null {
-  const steps = path.split('/').slice(path.startsWith('/api/') ? 3 : 4);
-  const isNamespaced = steps[0] === 'namespaces';
-  if (isNamespaced && steps[1] !== ownNamespace) return null;
-  const [resource = '', named] = isNamespaced ? steps.slice(2) : steps;
+  const segments = path.split('/').slice(path.startsWith('/api/') ? 3 : 4);
+  const isNamespaced = segments[0] === 'namespaces';
+  if (isNamespaced && segments[1] !== ownNamespace) return null;
+  const [resource = '', named] = isNamespaced ? segments.slice(2) : segments;
   const selected = query['fieldSelector']?.replace('metadata.name=', '');
   const object = `${resource}/${named ?? selected ?? textAt(body, 'metadata', 'name')}`;
-  const [task, lastsMs = 0] = objects.get(object) ?? objects.get(resource) ?? [];
+  const [task, lastsMs = 0] = tasksByObject.get(object) ?? tasksByObject.get(resource) ?? [];
   if (task === undefined) return null;
   if (method !== 'GET') return { task, part: `${object} ${'dryRun' in query ? 'try' : 'write'}`, lastsMs };
-  const verb = 'watch' in query ? 'watch' : named === undefined ? 'list' : 'get';
+  const readVerb = named === undefined ? 'list' : 'get';
+  const verb = 'watch' in query ? 'watch' : readVerb;
   return { task, part: `${object} ${verb}`, lastsMs: patientMs };
 }
 

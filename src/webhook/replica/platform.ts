@@ -38,7 +38,7 @@ export function createNodeJsPlatform(
   const context = config.context ?? undefined;
   const kubeconfig = loadKubeconfig({ file, context, isAttended: false });
   return {
-    createClient: () => createKubeClient(kubeconfig),
+    createClient: () => createKubeClient(kubeconfig, { isReplica: true }),
     createWebhookListener: (app, readiness) => createHttpsListener(app, readiness, clientCa),
     createHealthServer,
     createLoad,

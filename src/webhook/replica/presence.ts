@@ -32,7 +32,7 @@ const lineSchema = z.object({
   saidAtMs: z.number(),
   /** SHA-256 of the served certificate, in hexadecimal; null if there is none. */
   servesLeaf: text.nullable().catch(null),
-  /** The earliest expiry in the served chain. Earlier releases report the leaf's own. */
+  /** The earliest expiry in the served chain. */
   leafNotAfterMs: time,
   /** The certificate of the chain that expires first. `what` is `the certificate` for the leaf, or `the authority` with the CA's name. */
   endsWith: z.object({ what: text, notBeforeMs: z.number() }).optional().catch(undefined),
@@ -41,7 +41,7 @@ const lineSchema = z.object({
   /** What is wrong with the certificate, or why none is served. Null if there is no problem. */
   hesitates: text.nullable().catch(null),
   version: z.string().catch(''),
-  /** The flags that decide which thefts it rejects. Earlier releases do not report them. */
+  /** The flags that decide which thefts it rejects. */
   flags: flagsSchema.optional().catch(undefined),
   /** The source of an external certificate, such as `secret/NAME`. Absent if lockwarden issues its own. */
   brought: text.optional().catch(undefined),
@@ -49,7 +49,7 @@ const lineSchema = z.object({
   plan: planSchema.optional().catch(undefined),
   /** The failing tasks, including those of replicas that cannot write the roster. Absent if there are none. */
   failures: z.array(replicaTaskFailureSchema).optional().catch(undefined),
-  /** The summary has all that this run of the replica had recorded until `toMs`. */
+  /** How far the summary of rejections, a ConfigMap, is complete: it has all that this process (`run`) had recorded until `toMs`. */
   saved: z
     .object({ run: text, toMs: z.int().min(0) })
     .optional()
@@ -140,9 +140,9 @@ export function planToReport(
   const isSameStep =
     before?.phase === phase && before.next.what === next.what && before.next.why === next.why;
   if (!isSameStep) return plan;
-  const wasMs = before.next.atMs;
-  const isMs = next.atMs;
-  if (wasMs === null || isMs === null) return wasMs === isMs ? before : plan;
-  const bothDue = wasMs <= nowMs && isMs <= nowMs;
-  return bothDue || Math.abs(wasMs - isMs) < sameMs ? before : plan;
+  const reportedDueMs = before.next.atMs;
+  const dueMs = next.atMs;
+  if (reportedDueMs === null || dueMs === null) return reportedDueMs === dueMs ? before : plan;
+  const bothDue = reportedDueMs <= nowMs && dueMs <= nowMs;
+  return bothDue || Math.abs(reportedDueMs - dueMs) < sameMs ? before : plan;
 }

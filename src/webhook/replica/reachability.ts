@@ -1,4 +1,7 @@
-/** Decides whether the webhook is out of every API server's reach, as behind a firewall (docs/development/decisions/0017-withdrawal.md). */
+/**
+ * Decides from the probes whether the webhook is out of every API server's reach, as behind a firewall. The leader then *withdraws* the
+ * webhook: it tells API servers to stop calling (docs/development/decisions/0017-withdrawal.md).
+ */
 import type { MonotonicClock } from '../../runtime/ports.ts';
 
 /** LIMIT: by then the stand-in is awake, and readiness has taken a hanging replica out of the Service. */
@@ -25,8 +28,8 @@ export class Reachability {
   }
 
   /**
-   * Records that a probe has reached any replica, or that any call has reached this one. In a storm, calls arrive although the probes time
-   * out.
+   * Records that a probe has reached any replica, or that any call has reached this one. Under overload, calls arrive although the probes
+   * time out.
    */
   reached(): void {
     this.#failures = null;

@@ -44,7 +44,7 @@ export class ReplicaCertificates implements LeaderTask {
   readonly serving: LeafReloader;
   readonly #options: Options;
   readonly #version = ownVersion();
-  readonly #view: TrustObserver;
+  readonly #trust: TrustObserver;
   /** Null if the user supplies the certificate. */
   readonly #rotator: CertificateRotator | null;
   readonly #source: LeafSource;
@@ -61,7 +61,7 @@ export class ReplicaCertificates implements LeaderTask {
     this.#options = options;
     this.#repair = new CaBundleRepair({ ...options, place: webhookConfigurationPlace });
     this.#firstTrust = new FirstTrustWait(clock);
-    this.#view = new TrustObserver({
+    this.#trust = new TrustObserver({
       clock,
       hosts: source.kind === 'own' ? certificateHostnames(config) : [webhookTlsServerName(config)],
       lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
@@ -72,7 +72,7 @@ export class ReplicaCertificates implements LeaderTask {
     [this.#source, this.#rotator] = this.#createSource();
     this.serving = new LeafReloader({
       source: this.#source,
-      view: this.#view,
+      view: this.#trust,
       servers,
       issuer,
       sleep,
@@ -118,7 +118,7 @@ export class ReplicaCertificates implements LeaderTask {
 
   /** Takes the stored webhook configuration, which shows the CAs that API servers trust. */
   observe(configuration: WebhookConfiguration | null): void {
-    this.#view.observe(configuration);
+    this.#trust.observe(configuration);
     // A standalone process need not stay unready until API servers have loaded the CA, because it is called at its own URL anyway.
     if (!this.#options.isStandalone) this.#firstTrust.observe(configuration);
     this.#changed();
@@ -136,7 +136,7 @@ export class ReplicaCertificates implements LeaderTask {
       store,
       issuer: this.#options.issuer,
       sleep,
-      view: this.#view,
+      view: this.#trust,
       onPlan: (plan) => this.#planned(plan),
       onStep: (step, why) => this.#recordStep(step, why),
       onFailure: () => metrics.certificates.failures.inc(),
@@ -158,22 +158,22 @@ export class ReplicaCertificates implements LeaderTask {
   ): void {
     const { failures, leadership, readiness, metrics } = this.#options;
     const { expiry } = metrics.certificates;
-    const isEarly = this.#firstTrust.isAwaited(served !== null, facts.nowMs);
-    const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
+    const isTrustAwaited = this.#firstTrust.isAwaited(served !== null, facts.nowMs);
+    const why = problem ?? (isTrustAwaited ? 'API servers are given time to load its CA' : 'ok');
     // One webhook that trusts the certificate is enough. Another with a wrong CA must not stop the calls to it.
-    readiness.set('certificate', { ready: served !== null && works && !isEarly, why });
+    readiness.set('certificate', { ready: served !== null && works && !isTrustAwaited, why });
     // Only a user's certificate needs a person to fix it. The leader repairs lockwarden's own Secret.
     if (this.#rotator !== null || offer.problem === undefined) failures.worked('CertificateSource');
     else failures.failed('CertificateSource', offer.problem);
-    const last = served && firstToExpire(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
-    if (last !== null) expiry.set({ certificate: 'leaf' }, last.notAfterMs / 1000);
+    const soonest = served && firstToExpire(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
+    if (soonest !== null) expiry.set({ certificate: 'leaf' }, soonest.notAfterMs / 1000);
     const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
     if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);
     this.#state = {
       servesLeaf: served?.certificate.fingerprint ?? null,
-      leafNotAfterMs: last?.notAfterMs ?? null,
-      endsWith: last
-        ? { what: describeCertificate(last, served.certificate), notBeforeMs: last.notBeforeMs }
+      leafNotAfterMs: soonest?.notAfterMs ?? null,
+      endsWith: soonest
+        ? { what: describeCertificate(soonest, served.certificate), notBeforeMs: soonest.notBeforeMs }
         : undefined,
       needs: neededFingerprints(offer, served, facts),
       hesitates: problem,

@@ -50,7 +50,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
    * running.
    */
   #lost: readonly ReplicaReport[] = [];
-  #reports: ReportTimes | null = null;
+  #reportTimes: ReportTimes | null = null;
   /** The latest periodic write, for which a shutdown waits. */
   #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
@@ -124,7 +124,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
 
   living(): readonly ReplicaReport[] {
     if (!this.options.isStandalone)
-      return livingReplicas(this.#replicas, livenessTimeMs(this.#reports, this.#nowMs));
+      return livingReplicas(this.#replicas, livenessTimeMs(this.#reportTimes, this.#nowMs));
     return this.#state === null
       ? []
       : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs, takesKey: true }];
@@ -163,7 +163,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     let list = this.#observed.object;
     try {
       // The response has the roster right after this write. So if several replicas leave at once, the last writer sees that.
-      list = await this.write(this.#line(), signal);
+      list = await this.write(this.#ownReport(), signal);
     } catch (error) {
       this.options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
     }
@@ -174,10 +174,10 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   }
 
   async #publish(signal: AbortSignal): Promise<number> {
-    const line = this.#line();
-    if (line === null) return intervalMs;
-    await this.write(line, signal);
-    this.#reports = nextReportTimes(this.#reports, this.#nowMs);
+    const report = this.#ownReport();
+    if (report === null) return intervalMs;
+    await this.write(report, signal);
+    this.#reportTimes = nextReportTimes(this.#reportTimes, this.#nowMs);
     return intervalMs;
   }
 
@@ -197,7 +197,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   }
 
   /** This replica's entry in the roster. Null if there is nothing to report yet, or the server's time is unknown. */
-  #line(): object | null {
+  #ownReport(): object | null {
     const saidAtMs = this.options.serverTime.atLeastMs;
     const failures = this.#failuresToReport();
     // A replica that cannot read its certificate has no state, and must still publish its failures.

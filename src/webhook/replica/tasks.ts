@@ -42,12 +42,35 @@ export type ReplicaTask = keyof typeof tasks;
 
 export const replicaTaskNames = Object.keys(tasks) as readonly ReplicaTask[];
 
-export interface ReplicaTaskFailure {
+/** Why a task fails. Replicas store these names. A command gives the last two to a failure whose advice it has removed. */
+export const failureCauses = [
+  'TokenRejected',
+  'PermissionMissing',
+  // Any other error of the API server or the network.
+  'RequestFailed',
+  'Emptied',
+  'Other',
+  'ReplicaOutdated',
+  'PermissionRemoved',
+] as const;
+
+export type FailureCause = (typeof failureCauses)[number];
+
+export interface FailureReason {
+  /** Why the task fails, including the API server's own words. It is for people, and may have advice. */
+  readonly reason: string;
+  /** Absent if the replica has stored none that this release knows. */
+  readonly cause?: FailureCause | undefined;
+  /** With `PermissionMissing`: the reason without its advice. */
+  readonly denial?: string | undefined;
+  /** With `Emptied`: the field manager that empties the webhook configuration, if it is known. */
+  readonly writer?: string | undefined;
+}
+
+export interface ReplicaTaskFailure extends FailureReason {
   readonly replica: string;
   /** A `ReplicaTask`, or a name that only a later release knows. */
   readonly task: string;
-  /** Why the task fails, including the API server's own words. */
-  readonly reason: string;
 }
 
 /** LIMIT: a rejection by a quota or an admission policy has about 250 characters. */

@@ -11,23 +11,23 @@ import { webhookDrift } from '../registration/webhook-drift.ts';
  * @throws KubeError; `aborted` if `signal` aborts
  */
 export async function removeWebhook(
-  kept: ObjectReconciler<WebhookConfiguration>,
+  reconciler: ObjectReconciler<WebhookConfiguration>,
   desired: WebhookConfiguration | null,
   signal: AbortSignal,
 ): Promise<boolean> {
   // Both versions count, because a write without a response may have been stored.
-  const ours = [desired, kept.applied].filter((each) => each !== null);
+  const ours = [desired, reconciler.applied].filter((each) => each !== null);
   if (ours.length === 0) return false;
   const found = { isOurs: false };
   const isCreatedHere = (stored: WebhookConfiguration): boolean => {
     found.isOurs = ours.some((each) =>
       webhookDrift(stored, each).every((path) => !path.includes('.clientConfig')),
     );
-    return found.isOurs && kept.isCreator(stored);
+    return found.isOurs && reconciler.isCreator(stored);
   };
-  if (await kept.remove(isCreatedHere, signal)) return true;
+  if (await reconciler.remove(isCreatedHere, signal)) return true;
   if (!found.isOurs) return false;
   const writeTimeoutMs = (): number => defaultRequestTimeoutMs;
-  await kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
+  await reconciler.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
   return true;
 }

@@ -5,15 +5,13 @@ import { KubeError } from '../../kube-client/errors.ts';
 import type { ReconcileResult } from '../../kube-client/object-reconciler.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { reinstallAdvice } from '../../runtime/reinstall.ts';
+import { reinstallAdvice } from '../../text/print/reinstall.ts';
 import { webhookConfigurationName as configuration } from '../registration/webhook-configuration.ts';
 import type { PickDependencies } from './context.ts';
 import { EmptyingCounter } from './emptying.ts';
 import type { WithdrawalState } from './withdrawal.ts';
 
 type Options = PickDependencies<'clock' | 'failures' | 'isStandalone' | 'logger' | 'metrics' | 'readiness'>;
-
-const missingReason = `the ValidatingWebhookConfiguration \`${configuration}\` does not exist: ${reinstallAdvice()} to have locks protected, or let it create one`;
 
 export class WebhookReport {
   readonly #options: Options;
@@ -52,17 +50,17 @@ export class WebhookReport {
     const now = clock.monotonicMs();
     const emptying = this.#emptyings.see(stored, now);
     if (emptying === null) return;
-    const { reason, lastsMs } = emptying;
-    failures.failedForCertain('WebhookConfiguration', reason, 'emptied', lastsMs);
+    const { lastsMs, ...why } = emptying;
+    failures.failedForCertain('WebhookConfiguration', why, 'emptied', lastsMs);
     if (now >= this.#emptyingEndsAt)
-      logger.error({ configuration, reason }, 'webhook configuration contested');
+      logger.error({ configuration, reason: why.reason }, 'webhook configuration contested');
     this.#emptyingEndsAt = now + lastsMs;
   }
 
   reconciled(result: ReconcileResult, caBundle: string, withdrawal: WithdrawalState): void {
     const { logger } = this.#options;
     if (result.kind === 'missing') {
-      const reason = `${missingReason} (${result.rejection?.message ?? ''})`;
+      const reason = `the ValidatingWebhookConfiguration \`${configuration}\` does not exist: ${reinstallAdvice()} to have locks protected, or let it create one (${result.rejection?.message ?? ''})`;
       if (!this.#isMissing) logger.error({ reason }, 'webhook configuration missing');
       this.#isMissing = true;
       this.#set({ isRegistered: false, reason });

@@ -1,4 +1,7 @@
-/** Decides when the leader stops the calls that only make clients wait, and when it resumes them (docs/development/decisions/0017-withdrawal.md). Pure. */
+/**
+ * Decides when the leader *withdraws* the webhook, and when it resumes it. A withdrawal tells API servers to stop calling, because their
+ * calls only time out and make clients wait (docs/development/decisions/0017-withdrawal.md). Pure.
+ */
 
 /** How far a withdrawal has come. In `withdrawing` and `resuming`, the leader has decided, and has yet to store that. */
 export type WithdrawalState = 'calling' | 'withdrawing' | 'withdrawn' | 'resuming';
@@ -6,7 +9,7 @@ export type WithdrawalState = 'calling' | 'withdrawing' | 'withdrawn' | 'resumin
 export interface WithdrawalEvidence {
   /** Whether some replica has a proof that calls arrive, so that the stand-in sleeps. */
   readonly isHeartbeatLive: boolean;
-  /** Whether this replica is ready. The Service sends no calls to one that is not, so that one cannot tell a storm from a firewall. */
+  /** Whether this replica is ready. The Service sends no calls to one that is not, which therefore cannot tell overload from a firewall. */
   readonly isReady: boolean;
   /** Whether the probes justify beginning a withdrawal, and going on with one (`reachability.ts`). */
   readonly isCutOff: boolean;

@@ -1,12 +1,13 @@
 /**
- * All that a rollout from 0.9.0, or back to it, needs. Such a replica answers a path with a key with 404, and records every call. While one
- * is listed, the leader therefore writes entries without a key, which send each write only once, and replicas believe every caller.
+ * Supports a rollout from version 0.9.0, or back to it, which knows no call key (`call-key.ts`). Such a replica answers a path with a key
+ * with 404, and records every call. While one is listed, the leader therefore writes webhooks without a key, which send each write only
+ * once, and replicas take every caller for an API server.
  *
  * Once no rollout begins at 0.9.0, delete this file, and `takesKey` in the roster.
  */
 import type { Webhook, WebhookConfiguration } from '../../kube-client/objects.ts';
 import { all, celList, not } from '../registration/cel.ts';
-import { storedCallKeyOf, type CertainThefts } from '../registration/webhook-configuration.ts';
+import { storedCallKeyOf, type ProvableThefts } from '../registration/webhook-configuration.ts';
 import type { ReplicaReport } from './presence.ts';
 
 export function isWrittenWithoutKey(configuration: WebhookConfiguration | null): boolean {
@@ -25,7 +26,7 @@ export function mayWriteKey(listed: readonly ReplicaReport[], stored: WebhookCon
 /** Changes a configuration that has no key, so that no entry that fails open gets a write that goes to one that fails closed. */
 export function sendingEachWriteOnce(
   configuration: WebhookConfiguration,
-  thefts: CertainThefts | null,
+  thefts: ProvableThefts | null,
 ): WebhookConfiguration {
   const webhooks = (configuration.webhooks ?? []).map((entry) => {
     const closed = entry.failurePolicy === 'Ignore' ? sentToClosedEntry(entry, configuration, thefts) : null;
@@ -38,7 +39,7 @@ export function sendingEachWriteOnce(
 function sentToClosedEntry(
   entry: Webhook,
   configuration: WebhookConfiguration,
-  thefts: CertainThefts | null,
+  thefts: ProvableThefts | null,
 ): string | null {
   if (entry.rules?.[0]?.operations?.includes('DELETE') !== true) return null;
   const twin = configuration.webhooks?.find(

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { inject } from 'vitest';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { startControlPlane, type ControlPlane } from '../../../src/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from '../../support/audited-plane.ts';
 import { clientFor } from './requests.ts';
 import { auditPolicyFor } from './permissions.ts';
 

@@ -67,8 +67,6 @@ export interface ClosedOptions {
   readonly load: LoadOptions;
   /** How many locks are renewed and attacked all the time. */
   readonly liveLocks: number;
-  /** Whether applying manifests may overwrite a field that a leader has written. Helm 4 and `kubectl apply --server-side` do not. */
-  readonly forcesConflicts: boolean;
 }
 
 interface Parts extends Cluster {
@@ -83,17 +81,13 @@ export class ClosedInstallation {
   readonly authority: ClusterAuthority;
   readonly client: Cluster['client'];
   readonly replicas: ReplicaSet;
-  /** The exit codes of the replaced replicas. */
-  readonly exits: Promise<number | null>[] = [];
   readonly #parts: Parts;
-  readonly #options: ClosedOptions;
 
-  private constructor(parts: Parts, options: ClosedOptions) {
+  private constructor(parts: Parts) {
     this.authority = new ClusterAuthority(parts.client);
     this.client = parts.client;
     this.replicas = parts.replicas;
     this.#parts = parts;
-    this.#options = options;
   }
 
   static async start(version: BuiltRelease, options: ClosedOptions): Promise<ClosedInstallation> {
@@ -102,7 +96,7 @@ export class ClosedInstallation {
     stack.defer(() => controlPlane.stop());
     stack.defer(() => client.close());
     const namespace = await createTestNamespace(controlPlane.kubeconfig, 'closed');
-    await applyManifests(client, version, options);
+    await applyManifests(client, version);
     const policy = { name: 'closed', namespace: namespace.name };
     const spec = { match: { kinds: ['Lease'] }, failurePolicy: 'Fail', message: policyMessage };
     await vi.waitFor(() => createPolicy(client, policy, spec), patience);
@@ -124,29 +118,24 @@ export class ClosedInstallation {
     await vi.waitUntil(async () => (await countCalls(controlPlane.kubeconfig)).calls > 0, patience);
     const locks = await LiveLocks.start(namespace, options.liveLocks);
     stack.defer(() => locks.stop());
-    return new ClosedInstallation(
-      { controlPlane, client, replicas, load, locks, stack: stack.move() },
-      options,
-    );
+    return new ClosedInstallation({ controlPlane, client, replicas, load, locks, stack: stack.move() });
   }
 
   apply(version: BuiltRelease): Promise<void> {
-    return applyManifests(this.client, version, this.#options);
+    return applyManifests(this.client, version);
   }
 
-  /** Replaces one replica after another, the leader last. `whileMixed` runs while both versions do. */
-  async rollTo(version: BuiltRelease, whileMixed?: () => Promise<void>): Promise<void> {
+  /** Replaces one replica after another, the leader last. */
+  async rollTo(version: BuiltRelease): Promise<void> {
     const before = await this.authority.text('ca.crt');
     const leader = await this.#untilLeader();
     for (const replica of this.replicas.replicas)
       if (replica !== leader) await this.#replace(replica, version);
     // A version that could not read the Secret would have made a new CA.
     expect(await this.authority.text('ca.crt')).toBe(before);
-    await whileMixed?.();
-    const kept = await this.authority.text('ca.crt');
     await this.#replace(leader, version);
     await this.#untilLeader();
-    expect(await this.authority.text('ca.crt')).toBe(kept);
+    expect(await this.authority.text('ca.crt')).toBe(before);
   }
 
   /** Rotates the CA, and waits until only the new one is trusted. */
@@ -154,11 +143,6 @@ export class ClosedInstallation {
     const before = await this.authority.text('ca.crt');
     await (await this.authority.rotate('authority')).untilDone();
     expect(await this.authority.text('ca.crt')).not.toBe(before);
-  }
-
-  /** The thieves' answers since the last call that lack the policy's message. */
-  takeOtherAnswers(): readonly string[] {
-    return this.#parts.locks.takeAnswers().filter((answer) => !answer.includes(policyMessage));
   }
 
   countCalls(): ReturnType<typeof countCalls> {
@@ -191,7 +175,7 @@ export class ClosedInstallation {
   async #expectNoFailure(): Promise<void> {
     expect(this.#parts.load.failures).toEqual([]);
     expect(this.#parts.locks.lost).toEqual([]);
-    expect(this.takeOtherAnswers()).toEqual([]);
+    expect(this.#parts.locks.takeAnswers().filter((answer) => !answer.includes(policyMessage))).toEqual([]);
     expect(await this.countCalls()).toMatchObject({ failed: 0 });
   }
 
@@ -203,16 +187,13 @@ export class ClosedInstallation {
     await this.replicas.start(1, program);
     await this.replicas.untilReady();
     // Like a Deployment, do not wait for the end: a replica keeps idle connections of the API server for up to 90 s.
-    this.exits.push(this.replicas.end(name));
+    void this.replicas.end(name);
   }
 }
 
-async function applyManifests(
-  client: Cluster['client'],
-  { manifests }: BuiltRelease,
-  { forcesConflicts }: ClosedOptions,
-): Promise<void> {
+async function applyManifests(client: Cluster['client'], { manifests }: BuiltRelease): Promise<void> {
   const applier = new Applier(client);
-  const query = { force: String(forcesConflicts) };
+  // Like Helm 4 and `kubectl apply --server-side`, overwrite no field that a leader has written.
+  const query = { force: 'false' };
   for (const object of objectsIn(manifests)) await vi.waitFor(() => applier.apply(object, query), patience);
 }

@@ -1,5 +1,5 @@
 /** Generates updates of Leases that an API server accepts, however odd, and policies for a whole cluster. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';

@@ -102,7 +102,7 @@ export class Applier {
   }
 }
 
-/** `lockwarden-limits` for replicas with a `--webhook-url` on that host, as SECURITY.md describes. */
+/** `lockwarden-limits` for replicas with a `--webhook-url` on that host, as docs/reference/security.md describes. */
 export function limitsForHost(objects: readonly JsonObject[], host: string): JsonObject {
   const limits = objects.find(
     (each) => describeObject(each) === 'ValidatingAdmissionPolicy/lockwarden-limits',

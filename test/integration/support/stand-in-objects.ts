@@ -2,12 +2,11 @@
 import { expect, vi } from 'vitest';
 
 import type { JsonObject } from '../../../src/core/locks/json.ts';
-import { isRetired, replacementOf } from '../../../src/features/stand-in/bindings.ts';
 import { noOpStandInObjects as objects } from '../../../src/features/stand-in/policies.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import {
   kindSlashNameOf,
-  metadataNameOf,
+  isBinding,
   type AdmissionObject,
 } from '../../../src/webhook/registration/admission-paths.ts';
 import { specDrift } from '../../../src/webhook/registration/webhook-drift.ts';
@@ -20,13 +19,12 @@ export const patience = { timeout: 30_000, interval: 50 };
 /** Null if the object does not exist. */
 type State = 'active' | 'inert' | null;
 
-/** A confining binding never changes, so it has the state of its policy. */
+/** A binding is always complete, so it has the state of its policy. */
 async function stateOf(client: KubeClient, object: AdmissionObject): Promise<State> {
   const stored = await findObject(client, admissionObjectPathOf(object));
   if (stored === null) return null;
-  if (!isRetired(stored)) return specDrift(stored, object).length === 0 ? 'inert' : 'active';
-  const confining = await findObject(client, admissionObjectPathOf(replacementOf(object)));
-  return confining && stateOf(client, policyNamed(metadataNameOf(object)));
+  if (isBinding(object)) return stateOf(client, policyNamed(object.spec?.policyName ?? ''));
+  return specDrift(stored, object).length === 0 ? 'inert' : 'active';
 }
 
 export async function states(client: KubeClient): Promise<Readonly<Record<string, State>>> {

@@ -1,7 +1,7 @@
 /** Compares whom the stand-in and the webhook take for a stranger. As in `stand-in-table.ts`, each write goes to two equal Leases. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 
 import { releasersGroup } from '../../../src/core/holder/identity.ts';
@@ -124,7 +124,7 @@ export function strangersComparedWithWebhook(cluster: () => Cluster, ignored: st
     const numRuns = isTrial ? 500 : 120;
     let rejected = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         podPairs,
         nodes,
         identityForms,

@@ -93,6 +93,13 @@ export class KindCluster {
     return (await this.replicas()).find((name) => holder.startsWith(`${name}_`)) ?? null;
   }
 
+  /** Drains a node, and resolves once the replicas are ready on the others. */
+  async drain(node: string): Promise<void> {
+    const flags = ['--ignore-daemonsets', '--delete-emptydir-data', '--force', '--timeout=10m'];
+    await this.kubectl('drain', node, ...flags);
+    await this.untilRolledOut();
+  }
+
   /** Resolves once every replica of lockwarden is of the present revision and ready. */
   async untilRolledOut(): Promise<void> {
     await this.kubectl(

@@ -12,7 +12,7 @@ const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
 function serving(name: Parameters<typeof generalName>[0]): { readonly cert: string; readonly key: string } {
   const { pem, key } = leaf(issuing, { days, extensions: [altNames(name)] });
-  return { cert: pem + issuing.pem, key: String(key.export({ type: 'pkcs8', format: 'pem' })) };
+  return { cert: pem + issuing.pem, key: key.export({ type: 'pkcs8', format: 'pem' }) };
 }
 
 export interface CompanyProxy {

@@ -81,7 +81,9 @@ const program = String.raw`
   })();
 `;
 
-/** The pod, named `rogue`. It prints the statuses of the fake calls and of its three attempts. */
-export function forger(target: Target, image: string): JsonObject {
-  return rogue(target.namespace, target.name, image, ['node', '-e', program, JSON.stringify(target)]);
+/** The pod. It prints the statuses of the fake calls and of its three attempts. */
+export function forger(podName: string, target: Target, image: string): JsonObject {
+  const command = ['node', '-e', program, JSON.stringify(target)];
+  const pod = rogue(target.namespace, target.name, image, command);
+  return { ...pod, metadata: { name: podName, namespace: target.namespace } };
 }

@@ -1,4 +1,4 @@
-/** Installs and removes lockwarden as docs/install-options.md says. */
+/** Installs and removes lockwarden as docs/install.md says. */
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { helm } from '../../../tools/helm.ts';
@@ -7,9 +7,10 @@ import { runLockwarden } from '../../integration/support/serve-process.ts';
 import { read } from '../../project/style/tree.ts';
 import type { KindCluster } from './cluster.ts';
 
-/** Runs the commands of the section "Step by step", in their order. */
+/** Runs the commands of the section "Uninstall step by step", in their order. */
 export async function uninstall({ state }: KindCluster): Promise<void> {
-  const [, section = ''] = read('docs/install-options.md').split('### Step by step');
+  const sections = read('docs/reference/installation.md').split(/^## /mu);
+  const section = sections.find((each) => each.startsWith('Uninstall step by step')) ?? '';
   const commands = [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, text]) => text);
   expect(commands).toHaveLength(6);
   await run('bash', ['-ec', commands.join('')], { ...process.env, ...state.env });

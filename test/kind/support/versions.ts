@@ -6,7 +6,7 @@ import { root, run } from '../../../tools/kind/engine.ts';
 import { images } from '../../../tools/kind/images.ts';
 import { findKind } from '../../../tools/kind/kind-program.ts';
 import { stateFolder } from '../../../tools/kind/state.ts';
-import { buildRelease, checkOutRelease, lastRelease, type Release } from '../../support/releases.ts';
+import { buildRelease, checkOutRelease, lastRelease } from '../../support/releases.ts';
 import type { KindCluster } from './cluster.ts';
 
 export interface Version {
@@ -22,20 +22,16 @@ export const last: Version = { checkout: join(stateFolder, 'last-release'), tag:
 export const present: Version = { checkout: root, tag: presentTag };
 
 /** Checks out the last release, and puts its image on the nodes. */
-export function loadLastRelease(cluster: KindCluster): Promise<void> {
-  return loadRelease(cluster, lastRelease, last.checkout);
-}
-
-/** Checks out a release, and puts its image on the nodes. The image's tag is the release's name. */
-export async function loadRelease({ state }: KindCluster, release: Release, checkout: string): Promise<void> {
+export async function loadLastRelease({ state }: KindCluster): Promise<void> {
+  const { checkout, tag } = last;
   const env = { ...process.env, ...state.env };
-  const { program } = await buildRelease(release);
+  const { program } = await buildRelease(lastRelease);
   await rm(checkout, { recursive: true, force: true });
-  await checkOutRelease(release, checkout);
+  await checkOutRelease(lastRelease, checkout);
   await cp(dirname(program), join(checkout, programFolder, 'bin'), { recursive: true });
   // The present image supplies Node, so that nothing has to be pulled.
   const args = buildArguments({ PROGRAM: 'prebuilt', BASE: images.lockwarden, BUILDER: images.lockwarden });
-  const image = `${repository}:${release.name}`;
+  const image = `${repository}:${tag}`;
   await run('docker', ['build', ...args, '--tag', image, checkout], env);
   const kind = await findKind(env, console.log);
   await run(kind, ['load', 'docker-image', '--name', state.cluster, image], env);

@@ -15,7 +15,7 @@ record Events(String identity) {
   }
 
   private void report(String event, String leader) {
-    System.out.println("{\"event\":\"%s\",\"at\":\"%s\",\"identity\":\"%s\",\"leader\":\"%s\"}"
+    IO.println("{\"event\":\"%s\",\"at\":\"%s\",\"identity\":\"%s\",\"leader\":\"%s\"}"
         .formatted(event, Instant.now(), identity, leader));
   }
 }

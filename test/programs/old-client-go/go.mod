@@ -1,6 +1,6 @@
 module lockwarden.dev/test/old-client-go
 
-go 1.26.0
+go 1.27.0
 
 require k8s.io/client-go v0.23.17
 

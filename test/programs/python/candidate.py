@@ -6,7 +6,7 @@ import json
 import sys
 import threading
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from kubernetes import config
 from kubernetes.leaderelection import electionconfig, leaderelection
@@ -23,7 +23,7 @@ def seconds(flag: str) -> int:
 
 
 def report(event: str, leader: str = "") -> None:
-    at = datetime.now(timezone.utc).isoformat()
+    at = datetime.now(UTC).isoformat()
     with OUTPUT:
         print(json.dumps({"event": event, "at": at, "identity": FLAGS["identity"], "leader": leader}), flush=True)
 

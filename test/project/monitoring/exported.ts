@@ -2,14 +2,14 @@
 import { pino } from 'pino';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import { createMetrics } from '../../../src/webhook/metrics/metrics.ts';
-import { addFeatures } from '../../../src/features/all.ts';
+import { addFeatures } from '../../../src/commands/serve/features.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { timerSleep } from '../../../src/runtime/ports.ts';
 import { createHealthServer } from '../../../src/webhook/https/health.ts';
 import { parseServeConfig } from '../../../src/webhook/replica/config.ts';
 import { createHttpsListener } from '../../../src/webhook/replica/platform.ts';
 import { Server } from '../../../src/webhook/server.ts';
+import { Metrics } from '../../../src/webhook/metrics/metrics.ts';
 
 export interface Exported {
   readonly name: string;
@@ -22,7 +22,7 @@ export interface Exported {
 /** Every metric of a process that serves. */
 export async function exported(): Promise<readonly Exported[]> {
   const clock = { monotonicMs: () => monotonicMs(0), wallMs: () => 0 };
-  const metrics = createMetrics(clock, { processMetrics: true });
+  const metrics = new Metrics(clock).addProcessMetrics();
   const { registry } = metrics;
   const platform = {
     createClient: () => ({}) as KubeClient,

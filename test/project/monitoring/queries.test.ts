@@ -123,7 +123,7 @@ describe('a query', () => {
 
 describe('an alert', () => {
   const sectionOf = (alert: string): string =>
-    read('docs/alerts.md')
+    read('docs/reference/alerts.md')
       .split(/^### /mu)
       .find((each) => each.startsWith(`${alert}\n`)) ?? '';
 
@@ -132,7 +132,7 @@ describe('an alert', () => {
     expect(alert.labels['severity']).toMatch(/^(critical|warning|info)$/u);
     expect(summary).toMatch(/^[^{]+\.$/u);
     expect(description.length).toBeGreaterThan(80);
-    expect(runbook).toMatch(new RegExp(`/docs/alerts\\.md#${alert.alert.toLowerCase()}$`, 'u'));
+    expect(runbook).toMatch(new RegExp(`/docs/reference/alerts\\.md#${alert.alert.toLowerCase()}$`, 'u'));
     expect(sectionOf(alert.alert)).toMatch(/^At night: /mu);
   });
 
@@ -147,12 +147,14 @@ describe('an alert', () => {
   it('has a name of its own, and each section of the runbook has its alert', () => {
     const names = alerts.map(({ alert }) => alert);
     expect(new Set(names).size).toBe(names.length);
-    const sections = [...read('docs/alerts.md').matchAll(/^### (.*)$/gmu)].map(([, name]) => name ?? '');
+    const sections = [...read('docs/reference/alerts.md').matchAll(/^### (.*)$/gmu)].map(
+      ([, name]) => name ?? '',
+    );
     expect(sections.sort()).toEqual(names.sort());
   });
 
   it('is in the runbook’s first table once, under its severity, and wakes somebody if it is critical', () => {
-    const [opening = ''] = read('docs/alerts.md').split(/^## /mu);
+    const [opening = ''] = read('docs/reference/alerts.md').split(/^## /mu);
     const rows = [...opening.matchAll(/^\| `(\w+)` \| (.+?) \| (.+) \|$/gmu)];
     const listed = rows.flatMap(([, severity, wakes, links = '']) =>
       links.split(', ').map((link) => `${link} ${severity ?? ''} ${String(wakes === 'yes')}`),

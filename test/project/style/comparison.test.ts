@@ -12,19 +12,19 @@ const { tries, rejected } = JSON.parse(read('bench/results/thefts.json')) as {
 };
 const kinds = [true, false].map((isTheft) => rejected.filter((row) => row.isTheft === isTheft));
 
-it('docs/alternatives.md has the result of each attempt in which a strong check is wrong', () => {
+it('comparison.md has the result of each attempt in which a strong check is wrong', () => {
   const words: Record<number, string> = { 0: 'passes', [tries]: '**rejected**' };
   const lineOf = (row: Row): string =>
     `| ${row.attempt} | ${strongest.map((check) => words[row[check]] ?? 'varies').join(' | ')} |`;
   const isMistaken = (row: Row): boolean =>
     strongest.some((check) => row[check] !== (row.isTheft ? tries : 0));
-  expect(read('docs/alternatives.md').match(/^\| [A-Z].*/gmu)).toEqual(
+  expect(read('docs/reference/comparison.md').match(/^\| [A-Z].*/gmu)).toEqual(
     rejected.filter(isMistaken).map(lineOf),
   );
 });
 
-it.each(['README.md', 'docs/alternatives.md'])('%s has the sums', (page) => {
-  const [, section = ''] = read(page).split('## Why not an admission policy?');
+it('docs/concepts.md has the sums', () => {
+  const [, section = ''] = read('docs/concepts.md').split('## Why not an admission policy?');
   const shown = [...section.matchAll(/^\| [^|]+ \| (\d+) \| (\d+)/gmu)].map((row) =>
     row.slice(1).map(Number),
   );

@@ -1,7 +1,11 @@
 /** One declaration declares one thing. In `const [a, b] = [x, y]`, the reader must match names and values by their position. */
-import ts from 'typescript';
-import { expect, it } from 'vitest';
+import * as ts from 'typescript/ast';
+import { API } from 'typescript/sync';
+import { afterAll, expect, it } from 'vitest';
 import { files, read } from './tree.ts';
+
+const compiler = new API();
+afterAll(() => compiler.close());
 
 /** The expression without its parentheses, `as` and `satisfies`. */
 function unwrapped(node: ts.Expression): ts.Expression {
@@ -20,11 +24,11 @@ function joinsValues(node: ts.Node): boolean {
 
 /** The numbers of the lines on which such a declaration begins. */
 function joiningLines(text: string): number[] {
-  const source = ts.createSourceFile('source.ts', text, ts.ScriptTarget.Latest);
+  const source = compiler.createSourceFile('source.ts', text).sourceFile;
   const lines: number[] = [];
   const visit = (node: ts.Node): void => {
     if (joinsValues(node)) lines.push(source.getLineAndCharacterOfPosition(node.getStart(source)).line + 1);
-    ts.forEachChild(node, visit);
+    node.forEachChild(visit);
   };
   visit(source);
   return lines;

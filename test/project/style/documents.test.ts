@@ -6,14 +6,14 @@ import { fenceRejectionSuffix } from '../../../src/features/fences/expressions.t
 import { pages } from './pages.ts';
 import { files, read } from './tree.ts';
 
-const semantics = read('docs/semantics.md');
+const semantics = read('docs/reference/rules.md');
 const clausePages = semantics + read('docs/development/evidence.md');
 const specified = new Set(
   [...clausePages.matchAll(/\*\*([CUDESWP]\d+)(?:\*\*|[:.])/g)].map(([, clause]) => clause ?? ''),
 );
 const tested = files('test/unit/core/semantics/*.test.ts').map(read).join('\n');
 
-describe('docs/semantics.md', () => {
+describe('docs/reference/rules.md', () => {
   it('has clauses', () => expect(specified.size).toBeGreaterThan(35));
 
   it('has those of the evidence on their own page', () => expect([...specified]).toContain('E12'));
@@ -38,8 +38,8 @@ describe('docs/semantics.md', () => {
   );
 });
 
-it.each(Object.keys(reasonDescriptions))('docs/reference/policy-reference.md has a row for %s', (reason) =>
-  expect(read('docs/reference/policy-reference.md')).toContain(
+it.each(Object.keys(reasonDescriptions))('docs/reference/policies.md has a row for %s', (reason) =>
+  expect(read('docs/reference/policies.md')).toContain(
     `\n| \`${reason}\` | ${compatibleProfile[reason as ViolationReason]}`,
   ),
 );
@@ -100,9 +100,9 @@ it.each([
   ['repeats flags that may include --audit-only', /again with the same flags|in the way that you installed/u],
 ])('no example %s', (_, pattern) => expect(pages.filter((page) => pattern.test(read(page)))).toEqual([]));
 
-it('docs/reference/json.md explains the keys of `diagnose` and `review --may-enforce`', () => {
+it('docs/reference/logs.md explains the keys of `diagnose` and `review --may-enforce`', () => {
   const listed = /(?<=^(?:diagnose: (?:\.incidents\[\])?|review --may-enforce: )\.)\w+$/gmu;
   const keys = read('test/compatibility/output-keys.txt').match(listed) ?? [];
   expect(keys.length).toBeGreaterThan(30);
-  expect(keys.filter((key) => !read('docs/reference/json.md').includes(`\`${key}\``))).toEqual([]);
+  expect(keys.filter((key) => !read('docs/reference/logs.md').includes(`\`${key}\``))).toEqual([]);
 });

@@ -2,16 +2,17 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
 import { fieldsOf, isObject, listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { lintFences } from '../../../src/features/fences/lint.ts';
-import { reviewFence } from '../../../src/features/fences/review.ts';
+import { lintFenceManifests } from '../../../src/features/fences/lint.ts';
+import { reviewFence } from '../../../src/features/fences/replica/review.ts';
 import { checkedFenceKind } from '../../../src/features/fences/slips.ts';
-import { lint } from '../../../src/features/lint/lint.ts';
-import { PolicyAdmissionLinter } from '../../../src/features/lint/policy-review.ts';
+import { lint } from '../../../src/inspect/policy-files/lint.ts';
+import { PolicyAdmissionLinter } from '../../../src/features/lint/replica/policy-review.ts';
 import { apiVersion } from '../../../src/policy/api.ts';
 import type { AdmissionRequest } from '../../../src/webhook/judge/review.ts';
 import { ownNamespace, storeWith } from '../../support/policy/policies.ts';
 import { pages } from './pages.ts';
 import { files, read } from './tree.ts';
+import { manifestsIn } from '../../../src/text/input/manifests.ts';
 
 const kindLine = /\bkind: (?:ClusterLockPolicy|LockPolicy|LockFence)\b/gu;
 
@@ -57,7 +58,10 @@ function exportOf(object: JsonObject): JsonObject {
 
 function findingsOfLint(document: JsonObject): readonly string[] {
   const sources = [{ name: 'example.yaml', text: stringify(document) }];
-  const findings = [...lint(sources, ownNamespace).findings, ...lintFences(sources).findings];
+  const findings = [
+    ...lint(sources, ownNamespace).findings,
+    ...lintFenceManifests(manifestsIn(sources)).findings,
+  ];
   return findings.map(({ message }) => message);
 }
 

@@ -24,7 +24,8 @@ function blocksOf(page: string, language = ''): string[] {
 const heldFor = (durationS: number) => stored(record({ holder: 'orders-0', durationS }), t0, 'orders');
 
 it.each(['review.md', 'enforce.md', 'emergency.md'])('each output in %s is one of a snapshot', (page) => {
-  const snapshots = files('test/unit/commands/{review,status}/texts/*.txt').map(read).join('');
+  const paths = files('test/unit/commands/{review/texts/,status/texts/,snapshots/locks-}*.txt');
+  const snapshots = paths.map(read).join('');
   const printed = snapshots.split(/^(?:\$ lockwarden .*|\[exit code \d\])\n/mu);
   const shown = blocksOf(page);
   expect(shown).not.toEqual([]);
@@ -39,7 +40,7 @@ it('the README enforces by deleting the line that the component audit-only adds'
 describe('policies.md', () => {
   const recipes = blocksOf('policies.md', 'yaml').filter((text) => text.startsWith('apiVersion'));
   const [linted, mistaken, explanation] = blocksOf('policies.md');
-  const options = { files: ['-'], output: 'text', lockwardenNamespace: ownNamespace };
+  const options = { files: ['-'], output: 'text' as const, lockwardenNamespace: ownNamespace };
 
   it('shows what `lint` says of each recipe', async () => {
     expect(recipes.length).toBeGreaterThan(3);
@@ -76,9 +77,9 @@ it('policy-tests.md has the commands of the workflow', () => {
 });
 
 it.each(allViolationReasons.filter((reason) => compatibleProfile[reason] === 'Warn'))(
-  'policy-reference.md says what `Strict` makes of %s',
+  'reference/policies.md says what `Strict` makes of %s',
   (reason) =>
-    expect(read('docs/reference/policy-reference.md')).toContain(
+    expect(read('docs/reference/policies.md')).toContain(
       `| \`${reason}\` | Warn | ${strictProfile[reason]} |`,
     ),
 );
@@ -89,17 +90,18 @@ it('policies/README.md links to every bundled policy', () => {
   expect(paths.toSorted()).toEqual(files('policies/*/policy.yaml').toSorted());
 });
 
-describe('review.md', () => {
-  const [line = '', filtered] = blocksOf('review.md', 'json');
+describe('the log line of reference/logs.md', () => {
+  const [line = ''] = blocksOf('reference/logs.md', 'json');
+  const [filtered] = blocksOf('review.md', 'json');
 
-  it('has a log line with the keys of a record, and the words of a rejection', () => {
+  it('has the keys of a record, and the words of a rejection', () => {
     const { level, time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
     const { enforcement, detail, lastSeen } = rejectionRecordSchema.parse(fields);
     expect([level, msg, String(time) >= lastSeen]).toEqual(['warn', violationLogMessages[enforcement], true]);
     expect(explained([], { lock, state: heldFor(600) }).takeover?.messages).toEqual([detail]);
   });
 
-  it.skipIf(spawnSync('jq', ['--help']).error !== undefined)('shows what jq makes of that line', () => {
+  it.skipIf(spawnSync('jq', ['--help']).error !== undefined)('is filtered as review.md shows', () => {
     const [, filter = ''] = /jq -c '(.*)'/u.exec(read('docs/review.md')) ?? [];
     expect(execFileSync('jq', ['-c', filter], { input: line, encoding: 'utf8' })).toBe(filtered);
   });

@@ -20,10 +20,11 @@ it('each exception has a reason', () => {
 it('Trivy’s exceptions are for files that exist', () =>
   expect(() => trivy.flatMap(({ paths = [] }) => paths).map(files)).not.toThrow());
 
-it('SECURITY.md lists the exceptions that users will see', () => {
+it('the security reference lists the exceptions that users will see', () => {
   const isOfPatches = ({ paths }: Exception): boolean => paths?.every((path) => path.includes('*')) === true;
   const ids = [...trivy.filter((each) => !isOfPatches(each)).map(({ id }) => id), ...checkov];
-  expect(read('SECURITY.md').match(/\b(?:KSV-|DS-|CKV_)\w+/g)).toEqual(expect.arrayContaining(ids));
+  const listed = read('docs/reference/security.md').match(/\b(?:KSV-|DS-|CKV_)\w+/g);
+  expect(listed).toEqual(expect.arrayContaining(ids));
 });
 
 it('nothing that users scan has an exception in it', () => {

@@ -70,7 +70,7 @@ it('the kubeconfig in the home folder is not read', () => {
 });
 
 it('each benchmark and recorder is cut off', () => {
-  const scripts = [...files('bench/*.ts'), ...files('test/**/record.ts')];
+  const scripts = [...files('bench/*.ts'), ...files('test/**/record{,-locks}.ts')];
   const open = scripts.filter((path) => !imports(path).includes('test/support/cut-off.ts'));
   expect(open).toEqual(['bench/run.ts']);
 });

@@ -6,7 +6,6 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
-  statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,13 +13,19 @@ import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { writeArchive } from '../../../tools/archive.ts';
 import { root } from '../../../tools/image/bundle.ts';
-import { copyNode, unpackNode } from '../../../tools/release/executables.ts';
+import { copyNodeLicence, unpackNode } from '../../../tools/release/executables.ts';
+import { nodeBuilds } from '../../../tools/release/node-builds.ts';
 
-it('puts Node’s licence into an archive, with its binary', () => {
+it.each(['darwin-arm64', 'darwin-x64', 'linux-arm64', 'linux-x64'])('pins a Node for %s', (system) => {
+  const build = nodeBuilds()[system];
+  expect(build?.name).toContain(system);
+  expect(build?.integrity).toMatch(/^sha512-/);
+});
+
+it('puts Node’s licence into an archive', () => {
   const folder = mkdtempSync(join(tmpdir(), 'lockwarden-archive-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const executable = copyNode(dirname(dirname(realpathSync(join(root, 'node_modules/.bin/node')))), folder);
-  expect(statSync(executable).mode & 0o100).toBe(0o100);
+  copyNodeLicence(dirname(dirname(realpathSync(join(root, 'node_modules/.bin/node')))), folder);
   expect(readFileSync(join(folder, 'NODE_LICENSE'), 'utf8')).toMatch(
     /^Node\.js is licensed[^]*- V8, located/,
   );

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
-import { findEngine } from '../../../tools/kind/engine.ts';
+import { findEngine, labBase } from '../../../tools/kind/engine.ts';
 
 let folder: string;
 let said: string[];
@@ -60,13 +60,13 @@ test('without an engine, a lab is brought up, and tells how it is reached and wh
     'case $1 in up) touch "$(dirname "$0")/up";; env) echo "export DOCKER_HOST=unix:///lab.sock";; esac',
   );
   const engine = await find({ LOCKWARDEN_KIND_LAB: lab });
-  expect(engine).toMatchObject({ base: 'localhost/node:24', nodeImage: 'kindlab/node:v1.2.3' });
+  expect(engine).toMatchObject({ base: labBase, nodeImage: 'kindlab/node:v1.2.3' });
   expect(engine.env['DOCKER_HOST']).toBe('unix:///lab.sock');
   expect(said[0]).toContain('bringing up a Docker engine');
   expect(broughtUp).toEqual([lab]);
   // Whoever has told the shell of it, as its documents say, has the same, and it is not ours to take down.
   const again = await find({ LOCKWARDEN_KIND_LAB: lab, DOCKER_HOST: 'unix:///lab.sock' });
-  expect(again).toMatchObject({ base: 'localhost/node:24' });
+  expect(again).toMatchObject({ base: labBase });
   expect(broughtUp).toEqual([lab]);
 });
 

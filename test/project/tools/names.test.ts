@@ -93,7 +93,7 @@ describe('a release', () => {
     ).toEqual([]);
     expect(textAt('manifests/install.yaml')).toContain(`image: ghcr.io/jane/lockwarden:${ownVersion()}\n`);
     expect(textAt('manifests/monitoring/rules.yaml')).toContain(
-      `/Jane/fork/blob/v${ownVersion()}/docs/alerts.md#`,
+      `/Jane/fork/blob/v${ownVersion()}/docs/reference/alerts.md#`,
     );
     expect(parse(textAt('charts/lockwarden/values.yaml'))).toMatchObject({
       image: { repository: 'ghcr.io/jane/lockwarden' },
@@ -123,7 +123,7 @@ describe('a release', () => {
       ([, each]) => each,
     );
     expect(charts).toEqual(Array(3).fill(`oci://ghcr.io/jane/charts/lockwarden --version ${ownVersion()}`));
-    expect(chart).toContain(`(https://github.com${source}/docs/upgrade.md)`);
+    expect(chart).toContain(`(https://github.com${source}/docs/install.md#upgrade)`);
     expect(textAt('charts/lockwarden/templates/NOTES.txt')).toContain(`${source}/docs/emergency.md`);
   });
 
@@ -161,7 +161,7 @@ describe('a release', () => {
       CHART: 'oci://ghcr.io/jane/charts/lockwarden',
       FILES: `https://github.com/Jane/fork/releases/download/v${ownVersion()}`,
     };
-    const manual = read('docs/install-options.md').replaceAll(
+    const manual = read('docs/reference/installation.md').replaceAll(
       /"\$([A-Z]+)([^"]*)"/g,
       (_, name: string, rest: string) => `${values[name] ?? name}${rest}`,
     );

@@ -41,7 +41,7 @@ export class Bypasses implements Check {
   /** When each was last reported. */
   readonly #reportedAt = new Map<string, number>();
   /** The replicas that have allowed the writes of thieves. If one falls silent, a report must say that it might have. */
-  readonly #judges = new Map<string, (Replica | undefined)[]>();
+  readonly #judges = new Map<string, Replica[]>();
   #startedAt = Infinity;
   #diedAt = -Infinity;
   #replicas: readonly Replica[] = [];
@@ -64,10 +64,11 @@ export class Bypasses implements Check {
     const kind = lockKinds.find((each) => each === resource.kind);
     if (kind === undefined || !wasDue(write)) return;
     const key = keyOf(describeLock({ kind, namespace, name }), readingOf(object).holder);
-    if (!isAnswered(write)) return void this.#unjudged.add(key);
+    // A replica does not remember a call without the key, so its answer to that one does not count.
+    const judge = this.#cluster.service.judgeOf(write.verdict);
+    if (judge === undefined) return void this.#unjudged.add(key);
     this.#cluster.trace.check(truthful, true, '');
-    if (write.actor.role === 'thief')
-      this.#judges.set(key, [...(this.#judges.get(key) ?? []), this.#cluster.service.judgeOf(write.verdict)]);
+    if (write.actor.role === 'thief') this.#judges.set(key, [...(this.#judges.get(key) ?? []), judge]);
   }
 
   logged({ name, process }: Replica, { message, fields, at }: LogLine): void {
@@ -77,8 +78,7 @@ export class Bypasses implements Check {
     // All writes that leave a lock without a holder have the same key.
     const namesJudge = (this.#judges.get(key) ?? []).some(
       (judge) =>
-        judge?.process.isInReachFor(reportsMs) === false &&
-        String(fields['unconfirmedBy']).includes(judge.name),
+        !judge.process.isInReachFor(reportsMs) && String(fields['unconfirmedBy']).includes(judge.name),
     );
     this.#cluster.trace.check(
       truthful,

@@ -1,4 +1,4 @@
-/** A fence rejects the writes of a candidate while another one holds the lock, and no others (docs/fences.md). */
+/** A fence rejects the writes of a candidate while another one holds the lock, and no others (docs/extras/fences.md). */
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';

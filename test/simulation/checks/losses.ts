@@ -1,6 +1,6 @@
-/** A leader that is lost while all is well gets an incident, with its times, at every replica (docs/diagnose.md). */
+/** A leader that is lost while all is well gets an incident, with its times, at every replica (docs/extras/diagnose.md). */
 import { describeLock } from '../../../src/core/lock.ts';
-import { leaderLostLogMessage } from '../../../src/features/diagnosis/incident-record.ts';
+import { leaderLostLogMessage } from '../../../src/diagnosis/incidents/incident-record.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';

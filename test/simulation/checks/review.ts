@@ -122,7 +122,7 @@ export class Review implements Check {
 
   #review(summary: ActivitySummary, namespace: string) {
     const { api, replicas } = this.#cluster;
-    const overlap = new SummaryOverlap(summary, null);
+    const overlap = new SummaryOverlap(summary, { fromMs: null, toMs: null });
     const logged: LoggedViolation[] = [];
     const collector = new LogCollector({
       onEntry: (entry) => entry.kind === 'rejection' && logged.push(entry),

@@ -1,4 +1,4 @@
-/** A rotation keeps its waits (docs/certificates.md). They protect API servers and replicas that are behind, which few runs have. */
+/** A rotation keeps its waits (docs/development/rotation.md). They protect API servers and replicas that are behind, which few runs have. */
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { webhookConfigurationName } from '../../../src/webhook/registration/webhook-configuration.ts';

@@ -1,5 +1,5 @@
 /**
- * Programs that use locks otherwise than for an ordinary election (docs/semantics.md). Their steps reach different replicas, and replicas
+ * Programs that use locks otherwise than for an ordinary election (docs/reference/rules.md). Their steps reach different replicas, and replicas
  * are replaced meanwhile, so each habit also needs the facts that replicas share.
  */
 import type { Cluster } from '../cluster.ts';

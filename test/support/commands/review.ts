@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished } from 'vitest';
-import { processReviewIo, type ReviewIo } from '../../../src/commands/cli/review-io.ts';
 import type { ReviewCommandOptions } from '../../../src/commands/review/options.ts';
 import { runReviewCommand } from '../../../src/commands/review/review.ts';
 import type { RejectionRecord } from '../../../src/webhook/log/record-schema.ts';
 import { patience } from '../patience.ts';
+import { processIo, type CommandIo } from '../../../src/commands/cli/io.ts';
 
 type Output = Record<'out' | 'err', string>;
 
@@ -22,7 +22,6 @@ interface Listed {
 export const sources = {
   files: [],
   cluster: false,
-  previous: false,
   lockwardenNamespace: 'lockwarden-system',
 };
 const defaults: ReviewCommandOptions = { ...sources, output: 'json', follow: false };
@@ -39,10 +38,10 @@ export function tempFile(...lines: readonly string[]): string {
 export function fakeIo(
   stdin?: readonly string[],
   { isTTY = false, columns = 100, env = {} } = {},
-): { io: ReviewIo; written: Output } {
-  const real = processReviewIo();
+): { io: CommandIo; written: Output } {
+  const real = processIo();
   const written = { out: '', err: '' };
-  const io: ReviewIo = {
+  const io: CommandIo = {
     ...real,
     stdout: { isTTY, columns, write: (text) => (written.out += text) },
     stderr: { write: (text) => (written.err += text) },
@@ -74,7 +73,7 @@ export async function list(...args: Parameters<typeof run>): Promise<Listed> {
 /** Starts `review -f`, and interrupts it after the test. The result waits until exactly these `UID xCOUNT` have been printed. */
 export function follow(
   options: Partial<ReviewCommandOptions>,
-  overrides: Partial<ReviewIo> = {},
+  overrides: Partial<CommandIo> = {},
 ): (...expected: string[]) => Promise<void> {
   const { io, written } = fakeIo();
   const interrupt = Promise.withResolvers<null>();

@@ -1,6 +1,6 @@
 /** Lints policies that a test writes. */
 import type { LintFinding } from '../../../src/features/lint/finding.ts';
-import { lint } from '../../../src/features/lint/lint.ts';
+import { lint } from '../../../src/inspect/policy-files/lint.ts';
 
 export const ownNamespace = 'lockwarden-system';
 

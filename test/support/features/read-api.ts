@@ -9,17 +9,17 @@ import { onTestFinished } from 'vitest';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import type { LockDisplayState } from '../../../src/webhook/judge/lock-view.ts';
-import { createMetrics } from '../../../src/webhook/metrics/metrics.ts';
-import type { ReadApiDependencies } from '../../../src/features/read-api/context.ts';
-import { readApiLimits, type ReadApiLimits } from '../../../src/features/read-api/limits.ts';
-import { ReadApi } from '../../../src/features/read-api/read-api.ts';
+import type { ReadApiDependencies } from '../../../src/features/read-api/replica/context.ts';
+import { readApiLimits, type ReadApiLimits } from '../../../src/features/read-api/replica/limits.ts';
+import { ReadApi } from '../../../src/features/read-api/replica/read-api.ts';
 import { RecentRejectionsStore } from '../../../src/webhook/log/recent-rejections.ts';
 import { ManualTime } from '../kube-client/manual-time.ts';
 import { RecordingLogger } from '../kube-client/recorder.ts';
 import { certificate, converse } from '../webhook/https.ts';
 import { startFakeCluster, type FakeCluster } from './read-api-cluster.ts';
-import { ReadApiMetrics } from '../../../src/features/read-api/metrics.ts';
+import { ReadApiMetrics } from '../../../src/features/read-api/replica/metrics.ts';
 import { MetricRegistry } from '../../../src/webhook/metrics/registry.ts';
+import { Metrics } from '../../../src/webhook/metrics/metrics.ts';
 
 export interface TestContext extends ReadApiDependencies {
   readonly recent: RecentRejectionsStore;
@@ -77,7 +77,7 @@ export async function createContext(): Promise<TestContext> {
 
 export async function startServing(limits: Partial<ReadApiLimits> = {}): Promise<Serving> {
   const context = await createContext();
-  const { webhook } = createMetrics(context.clock, { processMetrics: false });
+  const { webhook } = new Metrics(context.clock);
   const api = new ReadApi({ ...context, connectionMetrics: webhook }, { ...readApiLimits, ...limits });
   onTestFinished(() => api.close());
   api.reload(certificate);

@@ -59,7 +59,7 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
     faults: [],
     findings: [],
     isInstalled: true,
-    isJudgeKnown: true,
+    isEnforcementKnown: true,
     arePoliciesKnown: true,
     ...situation,
   });

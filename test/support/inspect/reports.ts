@@ -14,7 +14,7 @@ import {
 import { preflightReport, type PreflightReport } from '../../../src/commands/preflight/preflight-report.ts';
 import { replayReport, type ReplayReport } from '../../../src/commands/replay/replay-report.ts';
 import { observedWriteOf } from '../../../src/inspect/locks/seen-write.ts';
-import { loadPoliciesFromFiles } from '../../../src/features/lint/lint.ts';
+import { loadPoliciesFromFiles } from '../../../src/inspect/policy-files/lint.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { lockKindOf } from '../../../src/core/locks/registry.ts';
 import type { PolicyStore } from '../../../src/policy/store.ts';

@@ -24,7 +24,7 @@ export function servingPair(
 }
 
 export function pemOf({ pem, key }: Issued): { cert: string; key: string } {
-  return { cert: pem, key: key.export({ type: 'pkcs8', format: 'pem' }).toString() };
+  return { cert: pem, key: key.export({ type: 'pkcs8', format: 'pem' }) };
 }
 
 /** Sets the variable with which Node accepts any certificate, until the test ends. */

@@ -9,7 +9,7 @@ export function versionScript(kubernetes: string): string {
 }
 
 const fakeGo = `
-if [ "$1" = env ]; then printf '%s\\n' "\${FAKE_GO_VERSION:-go1.26.8}" "$HOME/gocache" "$HOME/gomod"; exit 0; fi
+if [ "$1" = env ]; then printf '%s\\n' "\${FAKE_GO_VERSION:-go1.27.5}" "$HOME/gocache" "$HOME/gomod"; exit 0; fi
 printf . >> "$HOME/builds"
 printf %s "$GOOS" > "$HOME/built-for"
 if [ -n "$FAKE_GO_FAILURE" ]; then echo "$FAKE_GO_FAILURE" >&2; exit 1; fi

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import { builtInDefaults, type Settings } from '../../../src/core/settings.ts';
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import { createMetrics, type WebhookMetrics } from '../../../src/webhook/metrics/metrics.ts';
+import { Metrics, type WebhookMetrics } from '../../../src/webhook/metrics/metrics.ts';
 import { createAdmissionApp } from '../../../src/webhook/https/app.ts';
 import type { AdmissionHandler } from '../../../src/webhook/judge/handler.ts';
 import { HttpsListener } from '../../../src/webhook/https/https.ts';
@@ -68,13 +68,13 @@ export function createWebhook(
   const clock = systemClock();
   const log = new RecordingLogger();
   const readiness = new Readiness(['serving']);
-  const metrics = createMetrics(clock, { processMetrics: false }).webhook;
+  const metrics = new Metrics(clock).webhook;
   const limits = { ...requestLimits, ...connectionLimits, ...unhurried, lingerMs: 20, ...overrides };
   const reported: string[] = [];
   const backlog = { isBehind: false, pausedMs: 0 };
   const handler = createAdmissionApp({
     judge,
-    believes: (_, path) => !path.includes('stranger'),
+    isFromApiServer: (_, path) => !path.includes('stranger'),
     report: (_, { outcome }) => reported.push(outcome),
     settingsFor: () => settings,
     ownNamespace: 'own',

@@ -112,7 +112,10 @@ describe('a replica issues its own leaf', () => {
   });
 
   it('in the last seconds, if the break-glass time is shorter than those', () => {
-    const changed = { nowMs: t0 + 30 * day - 2 * second, lifetimes: { ...lifetimes, breakGlassMs: second } };
+    const changed = {
+      nowMs: t0 + 30 * day - 2 * second,
+      lifetimes: { ...lifetimes, selfIssueBeforeMs: second },
+    };
     expect(choose(first, null, changed).issuer).toBe(issuer);
   });
 

@@ -28,7 +28,7 @@ test.each([
   ['has its own leaf of the same CA', { needs: [ourCa] }, bundle(ours)],
   ['needs another CA', { needs: [theirCa] }, bundle(ours, theirs)],
   ['names a CA that is not published', { needs: ['ff'] }, bundle(ours)],
-  ['is of an earlier release, and serves another leaf', {}, bundle(ours, theirs, stray)],
+  ['has no valid list in its report', {}, bundle(ours, theirs, stray)],
 ])('the leader keeps the right CAs if a replica %s', (_, line, expected) => {
   const replicas = [{ name: 'a', servesLeaf: 'another', ...line }];
   expect(bundleToPublish(offer(ours), factsOf(ours, t0, { bundles, replicas }))).toBe(expected);

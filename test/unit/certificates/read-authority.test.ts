@@ -1,5 +1,5 @@
 import { createPrivateKey } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeCaSecretData, caSecretDataKeys } from '../../../src/certificates/authority-state.ts';
 import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
@@ -19,8 +19,7 @@ const decode = (key: string): string => Buffer.from(data[key] ?? '', 'base64').t
 const without = (...keys: readonly string[]): Data =>
   Object.fromEntries(Object.entries(data).filter(([key]) => !keys.includes(key)));
 /** The same key as OpenSSL's older tools write it. */
-const asSec1 = (keyPem: string): string =>
-  createPrivateKey(keyPem).export({ type: 'sec1', format: 'pem' }).toString();
+const asSec1 = (keyPem: string): string => createPrivateKey(keyPem).export({ type: 'sec1', format: 'pem' });
 /** `data` with `key` cut to half. */
 const cut = (key: string): Data => {
   const text = decode(key);
@@ -120,7 +119,7 @@ describe('a Secret', () => {
     });
   });
 
-  it('never makes the reading throw', () => {
+  it('never makes the reading throw', async () => {
     const value = fc.oneof(
       fc.anything(),
       fc.string().map(encode),
@@ -133,7 +132,7 @@ describe('a Secret', () => {
       }),
       fc.tuple(fc.constantFrom(...caSecretDataKeys), value).map(([key, each]) => ({ ...data, [key]: each })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(any, (each) => {
         const reading = parseCaSecret(each, t0);
         expect(['missing', 'broken', 'state']).toContain(reading.kind);
@@ -145,7 +144,7 @@ describe('a Secret', () => {
 
 it('a Secret whose CA has a key of another curve is broken', () => {
   const ca = chains.authority('ca', null, { key: 'P-384' });
-  const keyPem = ca.key.export({ type: 'pkcs8', format: 'pem' }).toString();
+  const keyPem = ca.key.export({ type: 'pkcs8', format: 'pem' });
   expect(parseCaSecret({ ...data, 'ca.crt': encode(ca.pem), 'ca.key': encode(keyPem) }, t0)).toEqual({
     kind: 'broken',
     why: '`ca.key` is not a P-256 key in PKCS #8',

@@ -1,5 +1,5 @@
 /** What the rotation promises, over random schedules of everything that can happen to it. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { carryOutStep } from '../../../src/certificates/carry-out.ts';
 import { caBundleOfState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
@@ -82,7 +82,7 @@ describe('a rotation', () => {
     async (_, events) => {
       let handshakes = 0;
       await fc.assert(
-        fc.asyncProperty(events, async (happened) => {
+        fc.property(events, async (happened) => {
           handshakes += await run(happened);
         }),
         options,
@@ -93,7 +93,7 @@ describe('a rotation', () => {
 
   it('serves nothing expired and comes to rest when an old Secret is restored and entries overwritten at once', async () => {
     await fc.assert(
-      fc.asyncProperty(schedule(restore, loss, reset, jump), async (happened) => {
+      fc.property(schedule(restore, loss, reset, jump), async (happened) => {
         await run(happened, {}, false);
       }),
       options,
@@ -186,12 +186,12 @@ describe('the simulation', () => {
   };
 
   it.each(Object.entries(mutants))('notices a rotation that %s', async (_, { parts, events }) => {
-    const checked = await fc.check(
-      fc.asyncProperty(events, async (happened) => {
+    const checked = fc.assert(
+      fc.property(events, async (happened) => {
         await run(happened, parts);
       }),
       { ...options, numRuns: 60 },
     );
-    expect(checked.failed).toBe(true);
+    await expect(checked).rejects.toThrow('Property failed');
   });
 });

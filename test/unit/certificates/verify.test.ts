@@ -107,7 +107,7 @@ describe('a leaf', () => {
     const root = await make('root', ca(), null);
     const short = generateKeyPairSync('rsa', { modulusLength: 1024 });
     const publicKey = new PublicKey(short.publicKey.export({ type: 'spki', format: 'der' }));
-    const keyPem = short.privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+    const keyPem = short.privateKey.export({ type: 'pkcs8', format: 'pem' });
     const certificate = await signCertificate({ ...root, publicKey }, root, validity, [san()]);
     expect(verify({ ...root, certificate, keyPem }, root.pem)).toMatch(
       /^it cannot be served: .*key too small/,

@@ -1,19 +1,16 @@
-/** Advice goes to the cluster that was asked about. The tests walk over the source and the program, so they also hold for new advice. */
+/** Advice goes to the cluster that was asked about. test/project/style/steps.test.ts finds commands that are plain text. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { Command } from 'commander';
-import ts from 'typescript';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { adviseFor } from '../../../src/commands/cli/advice.ts';
 import { wrapText } from '../../../src/commands/cli/wrap.ts';
 import { main } from '../../../src/commands/main.ts';
 import { buildCommandTree } from '../../../src/commands/program.ts';
 import { serveUi } from '../../../src/commands/ui/server.ts';
-import { addressAdvice, setAdviceTarget } from '../../../src/text/print/advice.ts';
-import { formatData } from '../../../src/text/print/data.ts';
-import { files, read } from '../../project/style/tree.ts';
+import { formatStep, inlineStep, setAdviceTarget, shellStep } from '../../../src/text/print/advice.ts';
 import { patience } from '../../support/patience.ts';
 import { t0 } from '../../support/inspect/leases.ts';
 import { fakeIo, sources } from '../../support/commands/review.ts';
@@ -48,35 +45,60 @@ describe('an advised command', () => {
   it.each(reaching)('`lockwarden %s` gets the flags that it takes', (name, { options }) => {
     setAdviceTarget({ kubeconfig: 'K', context: 'C', ownNamespace: 'N' });
     const own = options.filter(({ envVar }) => envVar === 'LOCKWARDEN_NAMESPACE');
-    expect(addressAdvice(`lockwarden ${name}`)).toBe(
+    expect(formatStep(['lockwarden', ...name.split(' ')])).toBe(
       `lockwarden ${name} --kubeconfig=K --context=C${own.map(({ long = '' }) => ` ${long}=N`).join('')}`,
     );
   });
 
-  it.each([
-    '`lockwarden fence« --context=C» FILE | kubectl« --context=C» apply -f -`',
-    'kubectl« --context=C» get pods -o name | xargs -I POD kubectl« --context=C» logs POD | grep A',
-    'Look: kubectl« --context=C» -n a get pods; kubectl« --context=C» -n a logs b',
-    'Run `helm« --kube-context=C» uninstall a`. Then `lockwarden uninstall« --context=C» -n a`.',
-    '`lockwarden status« --context=C --namespace=N»`, or `lockwarden lint« --lockwarden-namespace=N» a`',
-    'held by `a; kubectl get b`; use: lockwarden release« --context=C --lockwarden-namespace=N» lease/a -n b',
-    `echo '{"a": "it'\\''s",\n "b": "c; kubectl get d"}' | kubectl« --context=C» apply -f -`,
-    '# `lockwarden locks`\napiVersion: v1\nspec:\n  note: kubectl get a\n\nNext: kubectl« --context=C» apply -f -',
-    '\u001b[31mkubectl« --context=C» get pods',
-    'suspended by sam since then, until somebody resumes: `kubectl drain hangs`',
-    '`lockwarden test a`, `lockwarden start`, `lockwarden review show --help`, `kubectl kustomize a`',
-    'lockwarden releases it: kubectl 1.27 is needed; kubectl --context=other get pods',
-  ])('gets only what is marked, and only once: %j', (marked) => {
-    const expected = marked.replaceAll(/[«»]/g, '');
-    expect(addressAdvice(marked.replaceAll(/«.*?»/g, ''))).toBe(expected);
-    expect(addressAdvice(expected)).toBe(expected);
-  });
+  it('gets the flags after its program and subcommand, and keeps a namespace of its own', () =>
+    expect([
+      shellStep`kubectl -n a get pods`,
+      inlineStep`helm uninstall a`,
+      shellStep`lockwarden uninstall -n a`,
+      shellStep`lockwarden release lease/a -n b`,
+      shellStep`lockwarden lint a`,
+      shellStep`lockwarden test a`,
+      shellStep`lockwarden test --cluster a`,
+    ]).toEqual([
+      'kubectl --context=C -n a get pods',
+      '`helm --kube-context=C uninstall a`',
+      'lockwarden uninstall --context=C -n a',
+      'lockwarden release --context=C --lockwarden-namespace=N lease/a -n b',
+      'lockwarden lint --lockwarden-namespace=N a',
+      'lockwarden test a',
+      'lockwarden test --cluster --context=C a',
+    ]));
+
+  it.each(['a; kubectl get b', "it's $(a) `b` \\", '--a b'])(
+    'keeps the value %j in one argument',
+    (value) => {
+      const script = `kubectl() { printf '%s\\n' "$@"; }; ${shellStep`kubectl get a/${value} ${[value, '-A']}`}`;
+      expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(
+        `--context=C\nget\na/${value}\n${value}\n-A\n`,
+      );
+    },
+  );
+
+  it('keeps an empty value as an argument, and gives none for an empty list', () =>
+    expect(shellStep`kubectl -n ${''} get ${[]} pods`).toBe("kubectl --context=C -n '' get pods"));
+
+  it('escapes what would affect a terminal', () =>
+    expect(shellStep`kubectl get ${'\u001b[2J'}`).toBe(String.raw`kubectl --context=C get '\u{1b}[2J'`));
+
+  it.each(['serve', 'start'])(
+    'has the flags of `%s` only if it is for the user, and is not stored',
+    (name) => {
+      adviseFor(new Command(name).setOptionValue('context', 'prod'));
+      expect(shellStep`lockwarden status`).toBe('lockwarden status');
+      expect(formatStep(['lockwarden', 'status'], 'user')).toBe('lockwarden status --context=prod');
+    },
+  );
 
   it.each(['arn:aws:eks:eu:1:cluster/a', "Sam's $& $(lab). a; kubectl get b", '-a'])(
     'reaches a shell with the context %j, also after wrapping',
     (context) => {
       setAdviceTarget({ kubeconfig: '/my files/a', context });
-      const [, line = ''] = addressAdvice(wrapText('Look: kubectl get pods', 10).join('\n')).split('\n');
+      const [, line = ''] = wrapText(`Look: ${shellStep`kubectl get pods`}`, 10);
       const script = `kubectl() { printf '%s\\n' "$@"; }; ${line}`;
       expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(
         `--kubeconfig=/my files/a\n--context=${context}\nget\npods\n`,
@@ -93,7 +115,7 @@ describe('an advised command', () => {
     const advised = (flag: string | undefined, ...variable: string[]): string => {
       vi.stubEnv('KUBECONFIG', variable.join(delimiter));
       adviseFor(new Command().setOptionValue('kubeconfig', flag));
-      return addressAdvice('kubectl get pods');
+      return shellStep`kubectl get pods`;
     };
     for (const spent of [pipe, '/dev/fd/63', '/proc/self/fd/11', '/dev/stdin']) {
       expect(advised(spent)).toBe('kubectl --kubeconfig=YOUR_KUBECONFIG_FILE get pods');
@@ -111,61 +133,6 @@ describe('an advised command', () => {
       'or do',
       'not',
     ]);
-  });
-
-  it('is addressed in JSON, and data is not', () => {
-    const command = 'kubectl get a';
-    const message = 'see `kubectl get a`';
-    const data = {
-      from: command,
-      holder: message,
-      policy: message,
-      items: [
-        { apiVersion: 'v1', message },
-        { reviewUid: 'a', message },
-      ],
-    };
-    expect(JSON.parse(formatData({ data, steps: [{ command, message }] }, 'json'))).toEqual({
-      data,
-      steps: [{ command: 'kubectl --context=C get a', message: 'see `kubectl --context=C get a`' }],
-    });
-  });
-});
-
-describe('no advice escapes', () => {
-  function textsIn(node: ts.Node, texts: string[] = []): readonly string[] {
-    if (ts.isStringLiteralLike(node)) texts.push(node.text);
-    if (ts.isTemplateExpression(node))
-      texts.push(
-        [node.head, ...node.templateSpans.map(({ literal }) => literal)].map(({ text }) => text).join('X'),
-      );
-    node.forEachChild((child) => void textsIn(child, texts));
-    return texts;
-  }
-
-  it('in the source', () => {
-    const found = files('src/**/*.ts')
-      .filter(
-        (path) =>
-          !/(?:flags|commands\/program|cli\/command)\.ts$/.test(path) && unaddressedIn(read(path)).length > 0,
-      )
-      .flatMap((path) =>
-        textsIn(ts.createSourceFile(path, read(path), ts.ScriptTarget.Latest))
-          .flatMap((text) => unaddressedIn(addressAdvice(text)))
-          .map((each) => `${path}: ${each}`),
-      );
-    // These are no advice, or ask no cluster. For a real command, see src/text/print/advice.ts.
-    expect(found).toEqual([
-      'src/commands/review/story.ts: lockwarden release',
-      'src/commands/test/unrendered.ts: kubectl kustomize',
-    ]);
-  });
-
-  it('in the recorded outputs', () => {
-    const texts = files('test/unit/commands/*/texts/*.txt').map((path) =>
-      read(path).replaceAll(/^\$ .*/gm, ''),
-    );
-    expect(texts.flatMap((text) => unaddressedIn(addressAdvice(text)))).toEqual([]);
   });
 });
 
@@ -206,12 +173,21 @@ describe('the program', () => {
     'review show 00000000 --cluster',
     'review timeline lease/team/orders --cluster',
   ])('addresses all advice of `%s`, and no holder’s name', async (line) => {
-    const { kubeconfig } = await clusterWith('kubectl get me');
+    const { kubeconfig } = await clusterWith('a: kubectl get me');
     for (const format of ['text', 'json']) {
       const printed = await outputOf(`${line} -o ${format} --kubeconfig ${kubeconfig}`);
       expect(unaddressedIn(printed.replaceAll(/kubectl\s+get\s+me/g, '')), printed).toEqual([]);
       expect(printed).not.toContain(`${kubeconfig} get me`);
     }
+  });
+
+  it('quotes a rejection as the client got it, and says which flags its command lacks', async () => {
+    const detail = 'held by `a`; for a new leader: kubectl delete pod a -n team';
+    const { kubeconfig } = await install(afterRollout({}, [violationLine(30, { detail })]));
+    const printed = await outputOf(`review show 8f14e45f-30 --cluster --kubeconfig ${kubeconfig}`);
+    expect(printed.replaceAll(/\s+/g, ' ')).toContain(
+      `${detail} If you run a command from such a message, add \`--kubeconfig=${kubeconfig}\`.`,
+    );
   });
 
   it('passes on variables and lockwarden’s namespace', async () => {
@@ -252,7 +228,7 @@ describe('the program', () => {
     const page = async (path = 'lease/team/orders') => (await fetch(`${ui.url}${path}?for=24h`)).text();
     await expect
       .poll(() => page(), patience)
-      .toContain('lockwarden explain --context=&#39;&lt;C&gt;&#39; lease/');
+      .toContain('lockwarden explain --context=&apos;&lt;C&gt;&apos; lease/');
     expect(unaddressedIn((await page()) + (await page('')))).toEqual([]);
   });
 });

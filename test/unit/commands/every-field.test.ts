@@ -1,6 +1,6 @@
 /** Each field that can lock a candidate out is known to every command. The rejections come from the real rules. */
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runExplainCommand } from '../../../src/commands/explain/explain.ts';
 import type { MayEnforceReport } from '../../../src/commands/review/may-enforce.ts';
@@ -10,11 +10,11 @@ import type { LockRecord } from '../../../src/core/lock.ts';
 import { remedyForReason } from '../../../src/core/reasons.ts';
 import { lockRecordOf } from '../../../src/core/time/stamps.ts';
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import { emptyEvidence } from '../../../src/features/diagnosis/evidence.ts';
-import { incidentsIn } from '../../../src/features/diagnosis/incident.ts';
-import { lockoutIncidents } from '../../../src/features/diagnosis/lockouts.ts';
-import { restrictsCandidates } from '../../../src/features/lint/lock-out.ts';
-import { PolicyAdmissionLinter } from '../../../src/features/lint/policy-review.ts';
+import { emptyEvidence } from '../../../src/diagnosis/evidence/evidence.ts';
+import { diagnoseLockLosses } from '../../../src/diagnosis/incidents/incident.ts';
+import { lockoutIncidents } from '../../../src/inspect/lockouts/incidents.ts';
+import { restrictsCandidates } from '../../../src/enforcing/reelection.ts';
+import { PolicyAdmissionLinter } from '../../../src/features/lint/replica/policy-review.ts';
 import { lockoutMessage, lockoutOf } from '../../../src/features/lockouts/lockout.ts';
 import { readLogAsEvidence } from '../../../src/inspect/logs/log-evidence.ts';
 import { apiVersion, lockPolicyDefinition } from '../../../src/policy/api.ts';
@@ -122,7 +122,7 @@ async function adviceFrom(lines: readonly string[]): Promise<readonly string[]> 
   const evidence = emptyEvidence();
   const chunks = Readable.from([Buffer.from(`${lines.join('\n')}\n`)]);
   await readLogAsEvidence(evidence, chunks, { file: 'log', pod: null, nowMs: t0 + hourMs });
-  const known = incidentsIn(evidence);
+  const known = diagnoseLockLosses(evidence).incidents;
   return [...known, ...lockoutIncidents(evidence, known, () => null)].map(({ advice }) => advice);
 }
 
@@ -132,9 +132,7 @@ describe.each(requirements)('$path', ({ reason, field }) => {
   const remedy = remedyForReason(reason)!.replace(/\.$/, '');
 
   it('is listed in the reference', () => {
-    const [, section = ''] = read('docs/reference/policy-reference.md').split(
-      '### Requirements for candidates',
-    );
+    const [, section = ''] = read('docs/reference/policies.md').split('### Requirements for candidates');
     expect(section.split('\n#')[0]).toContain(`\`${field}`);
   });
 
@@ -204,11 +202,11 @@ describe.each(requirements)('$path', ({ reason, field }) => {
   });
 });
 
-it('a field that declares no requirement locks no client out', () => {
+it('a field that declares no requirement locks no client out', async () => {
   const requiring = fieldNames.filter((field) => fields[field].requires !== null);
   const specs = generated(lockPolicyDefinition.spec, [...requiring, 'match', 'profile', 'rules']);
   const clients = [healthy, ...Object.values(cases).map(({ fault }) => ({ ...healthy, ...fault }))];
-  fc.assert(
+  await fc.assert(
     fc.property(specs, fc.constantFrom(...clients), (spec, client) => {
       expect(elect(client, { 'team/p': spec }, 'Deny').decision.outcome).not.toBe('Deny');
     }),
@@ -265,16 +263,12 @@ describe('a lock whose time is days old, and whose holder also writes its labels
     ['has a slow clock if the time changes too', { stampedAgoMs: 1_000, renewedAgoMs: 71 * hourMs }, true],
   ] as const;
 
-  /** Changes the lock once a command has read it twice, so that it must keep asking. */
+  /** Changes the lock once a command has begun to watch it. */
   function changeAfterRead(served: Cluster, change: Written): void {
     const { intercept } = served;
-    let reads = 0;
     served.intercept = (asked) => {
-      const { pathname } = asked.url;
-      const isOfLock = pathname.endsWith(`/team/leases/${lock.name}`);
-      if (reads >= 2 && isOfLock)
+      if (asked.url.searchParams.has('watch'))
         served.leases('team', { [lock.name]: { ...written, ...change, version: 2 } });
-      if (isOfLock || (reads === 0 && pathname.endsWith('/leases'))) reads += 1;
       return intercept(asked);
     };
   }

@@ -48,7 +48,8 @@ async function errorOf({ command, path, option }: (typeof flags)[number], value:
 
 describe('a duration', () => {
   const aDay = ['86400000ms', '86400s', '1440m', '24h', '1d', '0.5d12h', '23h59m60s'];
-  const durations = flags.filter(({ option }) => option.flags.endsWith('<duration>'));
+  // A time may also be given as a duration, which means that long ago.
+  const durations = flags.filter(({ option }) => /<(duration|time)>$/.test(option.flags));
 
   it.each(aDay)('%s is a day', (text) => expect(parseDurationFlagMs(text)).toBe(86_400_000));
 
@@ -57,7 +58,7 @@ describe('a duration', () => {
   );
 
   it('is called so in the help', () => {
-    const timed = /^--(since|for)$|(timeout|duration|period|deadline|validity|after|interval)$/;
+    const timed = /^--(since|until|for)$|(timeout|duration|period|deadline|validity|after|interval)$/;
     const seeming = flags.filter(
       ({ option }) =>
         timed.test(option.long ?? '') || parseDurationFlagMs(String(option.defaultValue)) !== null,

@@ -7,7 +7,7 @@ import { runPreflightCommand } from '../../../src/commands/preflight/preflight.t
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { leaderAnnotation } from '../../../src/core/locks/annotation.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
-import { kubeconfigOf, withKubeClient } from '../../../src/inspect/cluster/connect.ts';
+import { kubeconfigOf, withKubeClient } from '../../../src/inspect/cluster/reading/connect.ts';
 import { apiVersion } from '../../../src/policy/api.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import { formatRfc3339Seconds } from '../../../src/text/print/words.ts';
@@ -22,8 +22,8 @@ import { emptySummary, summaryConfigMapRef, summaryDataKey } from '../../../src/
 import { objectPath } from '../../../src/kube-client/paths.ts';
 import { renderProtectionBanner } from '../../../src/commands/ui/banner.ts';
 import { shownProtectionOf } from '../../../src/commands/ui/live-locks.ts';
-import { assessCluster } from '../../../src/inspect/cluster/assessment.ts';
-import { readClusterSnapshot } from '../../../src/inspect/cluster/read-cluster.ts';
+import { assessCluster } from '../../../src/inspect/cluster/checks/assessment.ts';
+import { readClusterSnapshot } from '../../../src/inspect/cluster/reading/read-cluster.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {

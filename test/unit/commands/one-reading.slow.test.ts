@@ -4,7 +4,6 @@ import { objectPath } from '../../../src/kube-client/paths.ts';
 import { runExplainCommand } from '../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
 import { runPreflightCommand } from '../../../src/commands/preflight/preflight.ts';
-import { processReviewIo } from '../../../src/commands/cli/review-io.ts';
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { renderLockListPage } from '../../../src/commands/ui/page.ts';
 import { LockHistoryStore } from '../../../src/inspect/locks/lock-store.ts';
@@ -17,6 +16,7 @@ import { lease, orders, t0 } from '../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../support/inspect/cluster.ts';
 import { heartbeat, install, metadataOf, own, ownNamespace } from '../../support/inspect/installed.ts';
 import { resultOf, type Result } from '../../support/commands/io.ts';
+import { processIo } from '../../../src/commands/cli/io.ts';
 
 const pod = 'orders-7d4b9c6f5d-x2b4k';
 const holder = `${pod}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
@@ -62,9 +62,15 @@ const commands = {
 const names = ['status', 'locks', 'explain'] as const;
 
 async function openPage(): Promise<LiveLocks> {
-  const options = { ...common, namespace: 'team', files: [], sinceMs: 0, cluster: true, previous: false };
+  const options = {
+    ...common,
+    namespace: 'team',
+    files: [],
+    period: { fromMs: null, toMs: null, nowMs: Date.now() },
+    cluster: true,
+  };
   const live = await LiveLocks.start(options, {
-    ...processReviewIo(),
+    ...processIo(),
     clock,
     onCaveat: () => undefined,
   });
@@ -114,7 +120,7 @@ it('all commands tell of a write that has bypassed lockwarden', async () => {
     expect((await commands[name]('table')).text, name).toMatch(
       /^.*a write to lease\/team\/orders bypassed lockwarden/,
     );
-  expect((await (await openPage()).content()).protection.verdict.answer).toBe('partly');
+  expect((await (await openPage()).content(60_000)).protection.verdict.answer).toBe('partly');
 });
 
 it('neither `locks` nor `explain` promises an early release while lockwarden is suspended', async () => {
@@ -269,7 +275,7 @@ describe('the admin of one namespace', () => {
     const live = await openPage();
     await vi.waitFor(async () => {
       nowMs += 1_000;
-      const content = await live.content();
+      const content = await live.content(60_000);
       expect(content.locks).toMatchObject([{ name: 'orders', row: { protection: null } }]);
       expect(content.caveats).toEqual([expect.stringMatching(/^not everything is known: .*\bpods\b/)]);
       expect(renderLockListPage(content, new URLSearchParams()).match(/jane/g)).toHaveLength(1);
@@ -297,7 +303,7 @@ describe('the page', () => {
 
   async function contentAt(live: LiveLocks, atMs: number): Promise<UiPageContent> {
     nowMs = atMs;
-    return live.content();
+    return live.content(60_000);
   }
 
   it('blames no lock for its own outage', async () => {
@@ -312,7 +318,7 @@ describe('the page', () => {
     nowMs = 2_000;
     watch.event('MODIFIED', renewal(nowMs));
     await vi.waitUntil(() => wrote.mock.calls.length === 1, patience);
-    await live.content();
+    await live.content(60_000);
 
     isDown = true;
     const during = await contentAt(live, nowMs + 60_000);
@@ -329,6 +335,18 @@ describe('the page', () => {
       isOutdated: false,
       locks: [{ row: { lease: 'live', findings: [], renewedEveryMs: 2_000 } }],
     });
+  });
+
+  it('claims no protection once a watch of locks has ended', async () => {
+    cluster.leases('team', { orders: { holder: null } });
+    const live = await openPage();
+    await vi.waitUntil(() => cluster.watches.has(leases), patience);
+    expect((await live.content()).protection.verdict.answer).toBe('yes');
+    cluster.unwatchable.add(leases);
+    const blind = await openPage();
+    const caveats = async () => (await contentAt(blind, nowMs + 100)).caveats.join();
+    await expect.poll(caveats, patience).toContain('may not watch leases');
+    expect((await blind.content()).protection.verdict.answer).toBe('not known');
   });
 
   it('lets no lock expire whose watch is rejected', async () => {

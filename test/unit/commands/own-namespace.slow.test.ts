@@ -1,7 +1,7 @@
 /** The first request of a command looks for lockwarden's namespace, and comes after the check of its arguments. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../src/kube-client/paths.ts';
-import * as own from '../../../src/inspect/cluster/own-namespace.ts';
+import * as own from '../../../src/inspect/cluster/reading/own-namespace.ts';
 import type { CliCommand } from '../../../src/commands/cli/command.ts';
 import { ownNamespaceOf, type OwnNamespaceFlags } from '../../../src/commands/cli/own-namespace.ts';
 import { main } from '../../../src/commands/main.ts';

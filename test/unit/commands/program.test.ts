@@ -58,7 +58,7 @@ describe('a flag', () => {
 });
 
 const lockwardenNamespace = 'lockwarden-system';
-const reviewDefaults = { live: false, cluster: false, previous: false, lockwardenNamespace };
+const reviewDefaults = { live: false, cluster: false, lockwardenNamespace };
 
 describe('a command is given its flags and arguments', () =>
   it.each<[string, object]>([
@@ -112,6 +112,7 @@ describe('a command is given its flags and arguments', () =>
     [
       'review a.log - -n N',
       {
+        dryRuns: true,
         ...reviewDefaults,
         files: ['a.log', '-'],
         namespace: 'N',
@@ -121,7 +122,7 @@ describe('a command is given its flags and arguments', () =>
     ],
     [
       'review show UID --cluster --since 1h -o json',
-      { ...reviewDefaults, uid: 'UID', files: [], since: '1h', output: 'json', cluster: true },
+      { dryRuns: true, ...reviewDefaults, uid: 'UID', files: [], since: '1h', output: 'json', cluster: true },
     ],
   ])('%s', async (line, expected) => {
     const { given, error } = await parse(...line.split(' '));
@@ -153,6 +154,7 @@ describe('flags for the cluster may come before the command', () => {
 describe('flags that contradict each other', () => {
   it.each([
     ['install', '--audit-only', '--no-audit-only'],
+    ['review', '--may-enforce', '--until=1h'],
     ['release lease/a --reason R', '--dry-run', '--dry-run=none'],
     ['release lease/a --reason R', '--dry-run=server', '--dry-run=none'],
   ])('are refused in either order: %s %s %s', async (command, one, other) => {
@@ -228,7 +230,7 @@ describe('the exit code', () => {
     expect(await main(['nonsense'])).toBe(2);
     expect(await main(['completion', 'bash'])).toBe(0);
     expect(await main(['version'])).toBe(0);
-    expect(await main(['lint', 'test/unit/features/lint/files/bad'])).toBe(1);
+    expect(await main(['lint', 'test/unit/inspect/policy-files/files/bad'])).toBe(1);
   });
 
   it('is 2 for a value that the command rejects, and the error says where the help is', async () => {

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { runDiagnoseCommand } from '../../../src/commands/diagnose/diagnose.ts';
 import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
 import { runReviewShowCommand } from '../../../src/commands/review/show.ts';
-import { processReviewIo, printingCaveats } from '../../../src/commands/cli/review-io.ts';
+import { withCaveatsPrinted } from '../../../src/commands/cli/review-io.ts';
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { ViolationCounts } from '../../../src/inspect/locks/verdicts.ts';
 import { checkMayEnforce } from '../../../src/commands/review/may-enforce.ts';
@@ -17,6 +17,7 @@ import { install, metadataOf, ownNamespace } from '../../support/inspect/install
 import { rejectionLine } from '../../support/inspect/log-lines.ts';
 import { temporaryFiles } from '../../support/commands/files.ts';
 import { resultOf } from '../../support/commands/io.ts';
+import { processIo } from '../../../src/commands/cli/io.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {
@@ -50,14 +51,19 @@ it.each([
   { reason: 'ForeignRelease', alsoViolated: ['DuplicateIdentity'] },
 ])('`review` advises no exception for %j', async (fields) => {
   const files = [fileOf(`${rejectionLine('11:00:00', fields)}\n`)];
-  const sources = { ...common, files, cluster: false, previous: false, sinceMs: 0 };
+  const sources = {
+    ...common,
+    files,
+    cluster: false,
+    period: { fromMs: Date.now(), toMs: null, nowMs: Date.now() },
+  };
   const answer = await checkMayEnforce(sources, {
-    ...printingCaveats(processReviewIo()),
+    ...withCaveatsPrinted(processIo()),
     onCaveat: () => undefined,
   });
   expect(answer).toMatchObject({ refused: [], policies: '' });
   const { text } = await resultOf((io) =>
-    runReviewShowCommand({ ...sources, uid: 'review', output: 'text' }, { ...processReviewIo(), ...io }),
+    runReviewShowCommand({ ...sources, uid: 'review', output: 'text' }, { ...processIo(), ...io }),
   );
   expect(text).toContain('This rejection is wanted');
   expect(text).not.toMatch(/exempt|enforcement: Warn/);
@@ -109,6 +115,6 @@ it('`status` shows a tenant the locks of the namespace that -n names', async () 
   const { text } = await resultOf((io) =>
     runStatusCommand({ kubeconfig, namespace: 'team', output: 'table', wait: false, timeout: '5m' }, io),
   );
-  expect(text).toMatch(/^Protection is not known: you may not read[^]*lease\/orders shared-identity/);
+  expect(text).toMatch(/^Protection is not known: a dry run [^]*lease\/orders shared-identity/);
   expect(text).not.toMatch(/does not answer|move the program/);
 });

@@ -18,7 +18,7 @@ it('lint has a text for a good policy, a doubtful one and a wrong one', async ()
     '{ failurePolicy: Fail, match: { names: [orders] } }',
     '{ enforcment: Warn }',
   ];
-  const options = { files: ['-'], output: 'text', lockwardenNamespace: 'lockwarden-system' };
+  const options = { files: ['-'], output: 'text' as const, lockwardenNamespace: 'lockwarden-system' };
   const results = specs.map((spec) =>
     resultOf((io) => runLintCommand(options, io), {
       input: `${head}LockPolicy\nmetadata: { name: orders, namespace: team }\nspec: ${spec}\n`,

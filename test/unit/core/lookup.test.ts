@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { questionOf } from '../../../src/core/lookup.ts';
+import { lookupFor } from '../../../src/core/lookup.ts';
 import { garbageCollectorUser } from '../../../src/core/holder/identity.ts';
 import { holderPod, user, remove, tombstone } from '../../support/locks.ts';
 import { election, change, creation, knowing, contextOf } from './writes.ts';
 
-const askedPod = (...given: Parameters<typeof contextOf>) => questionOf(contextOf(...given))?.pod ?? null;
+const askedPod = (...given: Parameters<typeof contextOf>) => lookupFor(contextOf(...given))?.pod ?? null;
 
 describe('the holder’s pod is looked up', () => {
   const known = knowing({ holderPod });

@@ -2,7 +2,7 @@
  * Property tests with random locks, clocks and histories. On failure, fast-check prints the seed and the
  * smallest counterexample.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
@@ -213,9 +213,9 @@ describe('for any input', () => {
       { numRuns: cases(1000) },
     ));
 
-  it('an exempt requester is never denied', () => {
+  it('an exempt requester is never denied', async () => {
     const exempting = { ...builtInDefaults, exempt: { usernames: [pod('a').username], groups: [] } };
-    fc.assert(
+    await fc.assert(
       fc.property(anyWrite, anyFacts, (write, known) => {
         expect(decide(write, known, exempting).outcome).toBe('Allow');
       }),

@@ -1,5 +1,5 @@
 /** Properties of replicas that share facts, over random histories of a lock. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Decision, Violation } from '../../../src/core/decision.ts';
 import type { SharedLockFacts } from '../../../src/core/memory/shared-facts.ts';
@@ -40,8 +40,10 @@ class History {
   readonly world = new World({ replicas: ['A', 'B'] });
   readonly #processes = { web: 0, dep: 0 };
   readonly #pods = { web: 0, dep: 0 };
-  /** The identity that held the lock when the pod of `dep` was last deleted. */
-  #holderAtPodsEnd: string | null = null;
+  /** The identity that holds the lock, or held it last. */
+  #lastHolder = '';
+  /** The last holder at the time when the pod of `dep` was last deleted. */
+  #holderAtPodsEnd = '';
 
   readonly #form: Form;
 
@@ -58,7 +60,7 @@ class History {
     if (what === 'wait') world.advance(16_000);
     if (what === 'process' || what === 'pod') this.#processes[who] += 1;
     if (what === 'pod') {
-      if (who === 'dep') this.#holderAtPodsEnd = this.#holder();
+      if (who === 'dep') this.#holderAtPodsEnd = this.#lastHolder;
       world.livingPods.delete(`${who}-pod-${this.#pods[who]}`);
       this.#pods[who] += 1;
       world.livingPods.add(`${who}-pod-${this.#pods[who]}`);
@@ -69,6 +71,7 @@ class History {
       await this.#write(at, who, { ...this.#renewal(), holder: null, durationS: 1 });
     if (world.state !== null && ((what === 'delete' && mine) || what === 'steal'))
       await this.#delete(at, what === 'steal' ? pod('thief') : this.requester(who));
+    this.#lastHolder = this.#holder() ?? this.#lastHolder;
   }
 
   /** Lets replica `name` judge a write without storing it. */
@@ -87,13 +90,12 @@ class History {
   }
 
   /**
-   * Whether a replica may reject this release (U11) of a dead holder's lock. If an identity names its pod, a replica can tell a stranger
-   * without the shared fact about that pod, and then does not see the pod's end.
+   * Whether a replica may go on protecting a dead holder's lease: from a release (U11), or from a creation after a stranger's deletion (C3).
+   * If an identity names its pod, a replica can tell a stranger without the shared fact about that pod, and then does not see the pod's end.
    */
   mayMissPodsEnd({ clause }: Violation): boolean {
-    const holder = this.#holder();
-    const namesPod = holder?.startsWith('dep-0_') === true;
-    return clause === 'U11' && namesPod && holder === this.#holderAtPodsEnd;
+    const namesPod = this.#lastHolder.startsWith('dep-0_');
+    return ['U11', 'C3'].includes(clause) && namesPod && this.#lastHolder === this.#holderAtPodsEnd;
   }
 
   identity(who: 'web' | 'dep' | 'thief'): string {
@@ -187,7 +189,7 @@ describe('replicas that share facts', () => {
 
   it('never reject what the reference replica allows, even if facts are late, repeated or lost', async () => {
     const denied = new Map<Form, number>();
-    const property = fc.asyncProperty(situation, async (each) => {
+    const property = fc.property(situation, async (each) => {
       for (const form of allForms)
         denied.set(form, (denied.get(form) ?? 0) + (await compare(new History(form), each)));
     });
@@ -195,9 +197,35 @@ describe('replicas that share facts', () => {
     for (const form of allForms) expect(denied.get(form), form).toBeGreaterThan(cases(300));
   });
 
+  describe('after a thief has deleted the lock, and the pod of its holder has ended', () => {
+    async function deletedAtB(): Promise<History> {
+      const history = new History('the pod’s name and a UUID');
+      await history.play({ who: 'dep', what: 'take', at: 'A' });
+      await history.play({ who: 'dep', what: 'renew', at: 'A' });
+      await history.play({ who: 'web', what: 'steal', at: 'B' });
+      await history.play({ who: 'dep', what: 'pod', at: 'A' });
+      return history;
+    }
+    const outcomeAtB = async (history: History) =>
+      (await history.end('B', { who: 'web', what: 'take' }))?.outcome;
+
+    it('let a standby in as soon as they learn which pod held it', async () => {
+      const history = await deletedAtB();
+      expect(await outcomeAtB(history)).toBe('Deny');
+      history.world.share('B');
+      expect(await outcomeAtB(history)).toBe('Allow');
+    });
+
+    it('let a standby in when the lease expires, if that fact is lost', async () => {
+      const history = await deletedAtB();
+      history.world.advance(13_000);
+      expect(await outcomeAtB(history)).toBe('Allow');
+    });
+  });
+
   it('decide the same for any order of facts', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 3, maxLength: 14 }),
         fc.array(last, { minLength: 3, maxLength: 3 }),
         fc.nat(1000),

@@ -1,5 +1,5 @@
 /** At most one candidate acts at any time. On failure, fast-check prints the seed and the smallest counterexample. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { defaultElectionTiming } from '../../../src/election/timing.ts';
 import { Simulation, type Defect, type Disturbance, type Scenario } from './support/simulation.ts';
@@ -61,9 +61,9 @@ const strained = fc.record({
 });
 
 describe('under any faults', () => {
-  it('only one candidate acts at a time, no fence repeats, and one leads in the end', () => {
+  it('only one candidate acts at a time, no fence repeats, and one leads in the end', async () => {
     let terms = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anything, (each) => {
         const outcome = new Simulation(each).run();
         terms += outcome.terms;
@@ -94,9 +94,9 @@ describe('under any faults', () => {
     expect(new Simulation(found).run().violations).toEqual([]);
   });
 
-  it('only one acts if a machine is suspended and only its wall clock counts that time', () => {
+  it('only one acts if a machine is suspended and only its wall clock counts that time', async () => {
     const sleepy = scenario(['sleep', 'cut', 'slow'], fc.constant(0));
-    fc.assert(
+    await fc.assert(
       fc.property(sleepy, (each) => {
         expect(new Simulation(each).run().violations).toEqual([]);
       }),
@@ -136,10 +136,10 @@ describe('the simulation would notice an elector that', () =>
     ['counts its deadlines from the answer', 'counts-from-the-answer', strained],
     ['judges others by the wall clock', 'trusts-the-wall-clock', anything],
     ['writes without a precondition', 'overwrites', anything],
-  ])('%s', (_, defect, scenarios) => {
-    const result = fc.check(
+  ])('%s', async (_, defect, scenarios) => {
+    const checked = fc.assert(
       fc.property(scenarios, (each) => new Simulation({ ...each, defect }).run().violations.length === 0),
       { numRuns: 5_000, endOnFailure: true },
     );
-    expect(result.failed).toBe(true);
+    await expect(checked).rejects.toThrow('Property failed');
   }));

@@ -53,3 +53,17 @@ test('a reconnection ends streams, lets requests finish, and uses no connection 
   expect([idle, finished]).not.toContainEqual(next);
   expect(await ask(client)).toEqual(next);
 });
+
+test('closing a client aborts its streams, and neither blames the server nor sends them again', async () => {
+  const client = createKubeClient(configFor(`http://${await listen('a')}`));
+  const { chunks } = await client.stream({ method: 'GET', path: '/stream' });
+  await ask(client);
+  const onReused = client.stream({ method: 'GET', path: '/slow' });
+  await once(servers[0]!, 'slow');
+  const onNew = client.stream({ method: 'GET', path: '/slow' });
+  await once(servers[0]!, 'slow');
+  client.close();
+  const results = await Promise.allSettled([chunks[Symbol.asyncIterator]().next(), onReused, onNew]);
+  expect(results).toMatchObject(results.map(() => ({ reason: { kind: 'aborted' } })));
+  expect(client.opened?.()).toBe(3);
+});

@@ -121,9 +121,11 @@ describe('errors of the API server', () => {
 test.each([
   ['list', '`list` and `watch`'],
   ['update', '`update`'],
-])('the advice for a rejected %s of one Secret grants no other Secret', (verb, verbs) => {
+])('a replica’s advice for a rejected %s of one Secret grants no other Secret', (verb, verbs) => {
   const message = `secrets "tls" is forbidden: User "u" cannot ${verb} resource "secrets" in API group "" in the namespace "own"`;
-  expect(kubeErrorFromStatus(403, failure(403, 'Forbidden', message)).message).toBe(
+  expect(
+    kubeErrorFromStatus(403, failure(403, 'Forbidden', message), 0, [], { isReplica: true }).message,
+  ).toBe(
     `\`u\` may not ${verb} secrets in the namespace \`own\`; grant it ${verbs} on \`secrets\` with \`resourceNames: [tls]\``,
   );
 });
@@ -139,4 +141,22 @@ test('only a command advises checking the kubeconfig, because a replica’s pod 
   const error = kubeErrorFromStatus(401, failure(401, 'Unauthorized', 'Unauthorized'));
   expect(error.message).toBe('the API server does not accept the credentials: Unauthorized');
   expect(asLockwardenError(error).message).toBe(`${error.message}; check the user of the kubeconfig context`);
+});
+
+test.each([
+  ['get', 'secrets'],
+  ['list', 'secrets'],
+  ['create', 'rolebindings'],
+  ['impersonate', 'serviceaccounts'],
+  ['create', 'serviceaccounts/token'],
+  ['delete', 'validatingadmissionpolicybindings'],
+  ['patch', 'deployments'],
+  ['update', 'leases'],
+])('only a replica advises granting %s on %s, which can control lockwarden', (verb, resource) => {
+  const user = 'system:serviceaccount:own:u';
+  const message = `User "${user}" cannot ${verb} resource "${resource}" in API group "" in the namespace "own"`;
+  const body = failure(403, 'Forbidden', message);
+  const denial = `\`${user}\` may not ${verb} ${resource} in the namespace \`own\``;
+  expect(kubeErrorFromStatus(403, body).message).toBe(`${denial}; ask an administrator`);
+  expect(kubeErrorFromStatus(403, body, 0, [], { isReplica: true }).message).toContain(`${denial}; grant it`);
 });

@@ -99,7 +99,7 @@ describe('an Event', () => {
     [':::', 'lockwarden.s'],
     ['x'.repeat(253), `${'x'.repeat(236)}.s`],
   ] as const)('about %s has a valid name', ([name, expected]) =>
-    expect(eventName(about(name), 's')).toBe(expected),
+    expect(eventName({ ...about(name), id: 's' })).toBe(expected),
   );
 
   test('has the same key only if all fields are equal', () => {

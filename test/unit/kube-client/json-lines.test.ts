@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 import { KubeError } from '../../../src/kube-client/errors.ts';
@@ -24,7 +24,7 @@ describe('lines of JSON', () => {
   test('wherever the stream is cut into chunks, even within a character, the values are the same', async () => {
     const values = fc.array(fc.jsonValue(), { maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(values, fc.array(fc.nat(7)), async (expected, sizes) => {
+      fc.property(values, fc.array(fc.nat(7)), async (expected, sizes) => {
         const text = expected.map((value) => `${JSON.stringify(value)}\n`).join('');
         const plain: unknown = JSON.parse(JSON.stringify(expected));
         expect(await read(text, sizes, 100_000)).toEqual(plain);

@@ -78,17 +78,13 @@ describe('an object that is kept', () => {
     });
   });
 
-  test.each([
-    ['keeps the label of the tool that installed it', 'flux', {}, 'flux', []],
-    ['keeps Helm’s label', 'Helm', { 'meta.helm.sh/release-name': 'a' }, 'Helm', []],
-    ['gets Helm’s label back', 'lockwarden', { 'meta.helm.sh/release-name': 'a' }, 'Helm', ['PUT 2']],
-  ])('%s', async (_name, before, annotations, after, writes) => {
+  test.each(['flux', 'Helm'])('keeps the label of %s, which installed it', async (tool) => {
     const by = (manager: string): JsonObject => ({ 'app.kubernetes.io/managed-by': manager });
-    store.set({ metadata: { labels: by(before), annotations }, spec: { size: 1 } }, before);
+    store.set({ metadata: { labels: by(tool) }, spec: { size: 1 } }, tool);
     await keep({ metadata: { labels: by('lockwarden') }, spec: { size: 1 } });
-    expect(store.writes.lines).toEqual(writes);
+    expect(store.writes.lines).toEqual([]);
     await keep({ metadata: { labels: by('lockwarden') }, spec: { size: 2 } });
-    expect(store.object).toMatchObject({ metadata: { labels: by(after) }, spec: { size: 2 } });
+    expect(store.object).toMatchObject({ metadata: { labels: by(tool) }, spec: { size: 2 } });
   });
 
   test.each([

@@ -26,6 +26,11 @@ it.each([
   expect(ownerOf({ metadata: { ownerReferences: [{ kind, name: 'a' }] } })?.name).toBe(name),
 );
 
+it('keeps an "its" in the name of the owning object', () => {
+  const owner = ownerOf({ metadata: { ownerReferences: [{ kind: 'Database', name: 'its-orders' }] } });
+  expect(owner?.source).toBe('the Database its-orders, if that has such a setting');
+});
+
 const managedBy = 'app.kubernetes.io/managed-by';
 const selector = { 'f:spec': { 'f:selector': {} } };
 const template = { 'f:spec': { 'f:template': {} } };

@@ -51,6 +51,6 @@ test('a request that must not be repeated is sent once', async () => {
   const send = vi.fn(() => Promise.reject(kubeErrorFromStatus(429, {}, 1_000)));
   const time = { clock: { monotonicMs: () => monotonicMs(0) }, sleep: () => Promise.resolve() };
   const client = withThrottleRetry({ server: '', request: send, stream: send, close: () => undefined }, time);
-  await expect(client.request({ method: 'PATCH', path: '/', isRepeated: false })).rejects.toThrow();
+  await expect(client.request({ method: 'PATCH', path: '/', retriesThrottled: false })).rejects.toThrow();
   expect(send).toHaveBeenCalledOnce();
 });

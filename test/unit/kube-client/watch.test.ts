@@ -105,8 +105,7 @@ describe('list and watch', () => {
       'deleted ns/b@13',
     ]);
     expect(watch.status()).toMatchObject({
-      phase: 'watching',
-      synced: true,
+      connectedSince: time.monotonicMs(),
       tracked: 3,
       lists: 1,
       restarts: 0,
@@ -457,7 +456,7 @@ describe('interruptions', () => {
     time.advance(149_000);
     // The list that would excuse the silence gets no answer either.
     await server.next();
-    expect(watch.status().phase).toBe('watching');
+    expect(watch.status().connectedSince).not.toBeNull();
     await time.asleep(1000, 1000);
     time.advance(1000);
     await sink.until('disconnected timeout');
@@ -475,7 +474,7 @@ describe('interruptions', () => {
       sink.take();
       await retried();
       const { stream } = await resumed(10);
-      while (watch.status().phase !== 'watching') await new Promise(setImmediate);
+      while (watch.status().connectedSince === null) await new Promise(setImmediate);
       expect(sink.lines).toEqual([]);
       if (silences === 1) stream.event('BOOKMARK', { metadata: { resourceVersion: '10' } });
     }
@@ -522,7 +521,6 @@ describe('stop', () =>
     }
     await watch.stop();
     const lines = sink.lines.length;
-    expect(watch.status().phase).toBe('stopped');
     expect(watch.status().connectedSince).toBeNull();
     await watch.stop();
     expect(sink.lines).toHaveLength(lines);

@@ -1,6 +1,6 @@
 /** `review` counts its week of evidence from the last edit that may have changed what a policy checks. */
 import { describe, expect, it } from 'vitest';
-import { policiesHashOf } from '../../../src/features/enforcing/enforced.ts';
+import { policiesHashOf } from '../../../src/enforcing/enforced.ts';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
 import { checksSinceOf } from '../../../src/policy/checks.ts';
 import { storeWith, team } from '../../support/policy/policies.ts';

@@ -1,5 +1,5 @@
 /** The API server calls lockwarden as the policies of each lock ask, however their name patterns overlap. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
 import { classifyNamespaces } from '../../../src/policy/classes.ts';
@@ -63,7 +63,7 @@ describe('for generated policies', () => {
   // Four characters are enough for each combination of these patterns.
   const names = longer(['', ...longer(['', ...longer(['', ...longer([''])])])]);
 
-  it('a namespace has an option exactly if one of its locks has it', () => {
+  it('a namespace has an option exactly if one of its locks has it', async () => {
     const property = fc.property(policySets, ({ ofCluster, ofTeam }) => {
       const policies = [
         ...ofCluster.map((spec, index) => cluster(`c${index}`, spec)),
@@ -77,7 +77,7 @@ describe('for generated policies', () => {
         fails: locks.some((each) => each?.failurePolicy === 'Fail'),
       });
     });
-    fc.assert(property, { numRuns: cases(500) });
+    await fc.assert(property, { numRuns: cases(500) });
   });
 });
 

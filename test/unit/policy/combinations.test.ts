@@ -1,5 +1,5 @@
 /** Several policies and floors for one lock, compared with what the reference says of each alone. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import { enforcementActions, type Enforcement } from '../../../src/core/reasons.ts';
@@ -69,16 +69,16 @@ function electedUnder(...policies: readonly Policy[]): readonly Candidate[] {
   });
 }
 
-it('under a floor of Deny, exactly those candidates are elected that the cluster and the team both allow', () => {
+it('under a floor of Deny, exactly those candidates are elected that the cluster and the team both allow', async () => {
   const property = fc.property(requirements, requirements, (ofCluster, ofTeam) => {
     const platform = cluster('platform', { ...ofCluster, floor: { enforcement: 'Deny' } });
     const expected = candidates.filter((each) => meets(each, ofCluster) && meets(each, ofTeam));
     expect(electedUnder(platform, team(ofTeam))).toEqual(expected);
   });
-  fc.assert(property, { numRuns: cases(1_500) });
+  await fc.assert(property, { numRuns: cases(1_500) });
 });
 
-it('without a floor, the team replaces the requirements that it sets, and conditions add up', () => {
+it('without a floor, the team replaces the requirements that it sets, and conditions add up', async () => {
   const property = fc.property(requirements, requirements, (ofCluster, ofTeam) => {
     const merged = {
       candidates: ofTeam.candidates ?? ofCluster.candidates,
@@ -88,10 +88,10 @@ it('without a floor, the team replaces the requirements that it sets, and condit
     const expected = candidates.filter((each) => meets(each, merged));
     expect(electedUnder(cluster('platform', ofCluster), team(ofTeam))).toEqual(expected);
   });
-  fc.assert(property, { numRuns: cases(400) });
+  await fc.assert(property, { numRuns: cases(400) });
 });
 
-it('of several floors, the strictest counts for each rule, whichever comes first', () => {
+it('of several floors, the strictest counts for each rule, whichever comes first', async () => {
   const mildestFirst: readonly Enforcement[] = ['Audit', 'Warn', 'Deny'];
   const reasons = ['PrematureTakeover', 'ForeignRelease'] as const;
   const enforcement = fc.constantFrom(...enforcementActions);
@@ -108,10 +108,10 @@ it('of several floors, the strictest counts for each rule, whichever comes first
       expect(settings.enforcement[reason]).toBe(mildestFirst.findLast((each) => asked.includes(each)));
     }
   });
-  fc.assert(property, { numRuns: cases(400) });
+  await fc.assert(property, { numRuns: cases(400) });
 });
 
-it('each field comes from the most specific policies that set it, whatever else they set', () => {
+it('each field comes from the most specific policies that set it, whatever else they set', async () => {
   const spec = fc.record({
     tolerance: optionalOf('0s', '3s', '8s'),
     deletion: optionalOf('Deny', 'Tombstone'),
@@ -138,5 +138,5 @@ it('each field comes from the most specific policies that set it, whatever else 
     expect(renewals === 'inspect').toBe(winner('inspectRenewals', true) ?? false);
     expect(failurePolicy).toBe(winner('failurePolicy', 'Ignore', 'Fail') ?? 'Ignore');
   });
-  fc.assert(property, { numRuns: cases(1_000) });
+  await fc.assert(property, { numRuns: cases(1_000) });
 });

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { durationRegexSource, parseDurationFlagMs, parseDurationMs } from '../../../src/policy/duration.ts';
+import { parseDurationFlagMs, parseDurationMs, policyDurationPattern } from '../../../src/policy/duration.ts';
 
 const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-const ofCrd = new RegExp(`^${durationRegexSource}$`);
+const ofCrd = new RegExp(policyDurationPattern);
 
 /** Texts such as `1.5h20s`, each with its exact value. */
 function durationsIn(...units: readonly (keyof typeof unitsMs)[]) {

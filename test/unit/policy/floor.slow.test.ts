@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { Decision } from '../../../src/core/decision.ts';
@@ -107,7 +107,7 @@ describe('for generated policies', () => {
     isDead: fc.boolean(),
   });
 
-  it('a write gets at least the enforcement of the ClusterLockPolicies, up to the floor', () => {
+  it('a write gets at least the enforcement of the ClusterLockPolicies, up to the floor', async () => {
     const rejectedFor = new Set<ViolationReason>();
     const property = fc.property(
       worlds(['match']),
@@ -136,7 +136,7 @@ describe('for generated policies', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 600 });
+    await fc.assert(property, { numRuns: 600 });
     expect(rejectedFor.size).toBeGreaterThanOrEqual(14);
   });
 
@@ -147,7 +147,7 @@ describe('for generated policies', () => {
     name,
   }));
 
-  it('a floor of Deny keeps the calls of the webhook, and allows no earlier release', () => {
+  it('a floor of Deny keeps the calls of the webhook, and allows no earlier release', async () => {
     const property = fc.property(named, ({ floor, ofCluster, ofTeam }) => {
       const { alone, both, floorScope } = storesOf(floor, ofCluster, ofTeam);
       const [calls] = classifyNamespaces(both, ['Lease'], ownNamespace).special;
@@ -167,10 +167,10 @@ describe('for generated policies', () => {
         expect([null, inherited.deadHolder.container]).toContain(deadHolder.container);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
-  it('a floor of Deny keeps the stand-in, which still allows what the floor allows', () => {
+  it('a floor of Deny keeps the stand-in, which still allows what the floor allows', async () => {
     const property = fc.property(named, ({ floor, ofCluster, ofTeam }) => {
       const { alone, both, floorScope } = storesOf(floor, ofCluster, ofTeam);
       const scopes = [alone, both].map((store) => standInScopeOf(store, ownNamespace));
@@ -192,7 +192,7 @@ describe('for generated policies', () => {
           );
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });
 

@@ -1,5 +1,5 @@
 /** A floor keeps what the cluster enforces, and adds nothing to it. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   allViolationReasons,
@@ -32,7 +32,7 @@ function storeOf(enforcement: Enforcement, ...policies: Policy[]): PolicyStore {
 const settingsIn = (store: PolicyStore) => store.effectiveFor(lock)!.settings;
 const standInOf = (store: PolicyStore) => standInSettingsFor(standInScopeOf(store, ownNamespace), lock);
 
-it('no rule and no tolerance is stricter than both the cluster and the team ask, in the stand-in either', () => {
+it('no rule and no tolerance is stricter than both the cluster and the team ask, in the stand-in either', async () => {
   const property = fc.property(
     fc.constantFrom(...enforcementActions),
     generated(clusterPolicyDefinition.spec, ['match', 'floor']),
@@ -53,7 +53,7 @@ it('no rule and no tolerance is stricter than both the cluster and the team ask,
       if (enforcement.PrematureTakeover !== 'Deny') expect(standInOf(store)).toBeNull();
     },
   );
-  fc.assert(property, { numRuns: cases(300) });
+  await fc.assert(property, { numRuns: cases(300) });
 });
 
 describe('a floor without `enforcement`', () => {

@@ -1,5 +1,5 @@
 /** Generates policies from the API's schema, so that each new field is generated too. A new text field needs examples here. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 
 const patterns = ['*', 'orders', 'o*', '*s', 'legacy-*', 'istio-leader'];

@@ -1,6 +1,6 @@
 /** A store of an installation with the component leases-only. */
 import { expect, it } from 'vitest';
-import { lintExcludedKinds } from '../../../src/features/lint/policy-review.ts';
+import { lintExcludedKinds } from '../../../src/features/lint/replica/policy-review.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { team } from '../../support/policy/policies.ts';
 

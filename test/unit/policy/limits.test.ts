@@ -1,5 +1,5 @@
 /** A tenant's objects have a bounded cost, and those beyond a limit are reported. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { classifyNamespaces } from '../../../src/policy/classes.ts';
 import { compileExpression } from '../../../src/policy/expression.ts';
@@ -49,14 +49,14 @@ describe('the LockPolicies of a namespace', () => {
     expect(store.policiesFor('other')).toHaveLength(1);
   });
 
-  it('that fit are the same in whatever order they arrive and leave', () => {
+  it('that fit are the same in whatever order they arrive and leave', async () => {
     const change = fc.tuple(
       fc.nat(11),
       fc.constantFrom(null, {}, manyNames, {
         match: { ...manyNames.match, excludeNames: manyNames.match.names },
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 10, maxLength: 30 }), (changes) => {
         const store = storeWith();
         for (const [index, spec] of changes)

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isValidName, exampleNameFor } from '../../../src/policy/names.ts';
 import { labelsSatisfying } from '../../../src/features/lint/example-locks.ts';

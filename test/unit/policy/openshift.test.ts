@@ -1,6 +1,6 @@
 /** The namespaces of OpenShift are spared like kube-system: by the store, the webhook configuration, the stand-in and `lint` alike. */
 import { describe, expect, it } from 'vitest';
-import { lint } from '../../../src/features/lint/lint.ts';
+import { lint } from '../../../src/inspect/policy-files/lint.ts';
 import { whyExcluded } from '../../../src/policy/built-in.ts';
 import { classifyNamespaces } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseDurationMs } from '../../../src/policy/duration.ts';
 import {
@@ -29,9 +29,9 @@ describe('matchesPattern', () => {
     ['*-leader-*', 'my-leader-election', true],
   ])('%s and %s: %s', (pattern, name, expected) => expect(matchesPattern(pattern, name)).toBe(expected));
 
-  it('agrees with a regular expression', () => {
+  it('agrees with a regular expression', async () => {
     const text = fc.string({ unit: fc.constantFrom('a', 'b', '*'), maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 8 }), (pattern, name) => {
         expect(matchesPattern(pattern, name)).toBe(
           new RegExp(`^${pattern.replaceAll('*', '.*')}$`).test(name),

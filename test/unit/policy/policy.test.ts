@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parsePolicy } from '../../../src/policy/policy.ts';
 import type { PolicyRef } from '../../../src/policy/policy-ref.ts';
@@ -21,6 +21,11 @@ describe('parsePolicy', () => {
     ['spec.enforcement: ', { enforcement: 'Block' }],
     ['spec.rules[0].reason: ', { rules: [{ reason: 'Premature', enforcement: 'Deny' }] }],
     ['spec.tolerance: ', { tolerance: '1 s' }],
+    ['spec.tolerance: add a unit, as in `15s`', { tolerance: 1 }],
+    [
+      'spec.leaseDuration.max: a policy has no unit for days, so write `48h`',
+      { leaseDuration: { max: '2d' } },
+    ],
     ['spec.tolerance: at most 10s', { tolerance: '11s' }],
     ['spec.leaseDuration: min must not be longer than max', { leaseDuration: { min: '10s', max: '5s' } }],
     ['spec.match.names[0]: ', { match: { names: ['A'] } }],

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../src/core/lock.ts';
 import {
@@ -251,9 +251,9 @@ describe('a floor', () => {
     expect(settingsOf(allowing, jane).exempt).toEqual({ usernames: ['jane'], groups: [] });
   });
 
-  it('holds for any policies in any order', () => {
+  it('holds for any policies in any order', async () => {
     const level = fc.constantFrom(...enforcementActions);
-    fc.assert(
+    await fc.assert(
       fc.property(level, fc.array(level, { minLength: 1, maxLength: 4 }), (least, levels) => {
         const policies = levels.map((enforcement, i) => team({ enforcement, message: `m${i}` }, `p${i}`));
         policies.push(cluster('f', { floor: { enforcement: least } }));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { selectorAsRequirements, selectorMatches } from '../../../src/policy/selector.ts';
 import { cases } from '../../support/effort.ts';

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { standInScopeOf } from '../../../src/features/stand-in/scope-of-policies.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { enforcementActions } from '../../../src/core/reasons.ts';
-import { classifyNamespaces, isNamedForLeases, ignoredLeases } from '../../../src/policy/classes.ts';
+import { classifyNamespaces, isNamespaceListedFor, ignoredLeases } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import type { PolicyStore } from '../../../src/policy/store.ts';
 import { cluster, local, lock, ownNamespace, storeWith, team } from '../../support/policy/policies.ts';
@@ -23,7 +23,7 @@ describe('PolicyStore', () => {
     expect(store.policiesFor('made-up')).not.toBe(cached);
   });
 
-  it('answers the same with and without its caches, after any changes', () => {
+  it('answers the same with and without its caches, after any changes', async () => {
     const namespaces = ['team', 'other', ownNamespace];
     const spec = fc.record({
       enforcement: fc.constantFrom(...enforcementActions),
@@ -38,7 +38,7 @@ describe('PolicyStore', () => {
       namespaces.map((namespace) => store.effectiveFor({ ...lock, namespace })),
       standInScopeOf(store, ownNamespace),
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
         const store = storeWith();
         for (const [action, namespace, spec] of changes) {
@@ -135,7 +135,9 @@ it.each<[object, boolean]>([
   [{ namespaces: ['kube-*'] }, false],
   [{}, false],
 ])('%j names the Leases of nodes: %s', (match, expected) =>
-  expect(isNamedForLeases(storeWith(cluster('c', { match })), 'kube-node-lease')).toBe(expected),
+  expect(isNamespaceListedFor(storeWith(cluster('c', { match })), 'kube-node-lease', ['Lease'])).toBe(
+    expected,
+  ),
 );
 
 describe('classifyNamespaces', () => {

@@ -14,7 +14,7 @@ import { LoadBalancer } from '../../support/load-balancer.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
 import { Machine, versionScript } from '../../support/sandbox/machine.ts';
 
-const advice = 'install Go >= 1.26, or set `KUBEBUILDER_ASSETS` to a folder with kube-apiserver and etcd';
+const advice = 'install Go >= 1.27, or set `KUBEBUILDER_ASSETS` to a folder with kube-apiserver and etcd';
 
 let machine: Machine;
 let releaseUrl: string;
@@ -147,7 +147,7 @@ describe('the cache', () => {
 describe('a build', () => {
   it.each([
     [{ PATH: '/no/such/folder' }, 'Go was not found (spawn go ENOENT)'],
-    [{ FAKE_GO_VERSION: 'go1.25.9' }, 'Go is too old (`go1.25.9`)'],
+    [{ FAKE_GO_VERSION: 'go1.26.8' }, 'Go is too old (`go1.26.8`)'],
     [{ FAKE_GO_VERSION: 'go1.9' }, 'Go is too old (`go1.9`)'],
   ])('does not start with %j', async (env, problem) => {
     Object.assign(machine.env, env);
@@ -168,7 +168,7 @@ describe('a build', () => {
   });
 
   it('accepts a newer Go, and shows its progress', async () => {
-    machine.env['FAKE_GO_VERSION'] = 'go1.27.0';
+    machine.env['FAKE_GO_VERSION'] = 'go1.28.0';
     await ensure();
     expect(machine.lines.map((line) => line.replace(/\d+ s$/, 'N s'))).toEqual([
       'downloading kube-apiserver and etcd (envtest 1.36.2)',

@@ -11,7 +11,7 @@ it('a Go program is built once for each version of its sources, and only the bui
   const program = { name: 'elector', moduleDir, packagePath: './elector' };
   await expect(buildGoProgramIfNotCached(program, withoutGo)).rejects.toMatchObject({
     code: 'ToolMissing',
-    message: 'Go was not found (spawn go ENOENT); install Go >= 1.26',
+    message: 'Go was not found (spawn go ENOENT); install Go >= 1.27',
   });
 
   const first = await buildGoProgramIfNotCached(program, machine);

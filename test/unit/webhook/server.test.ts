@@ -11,7 +11,7 @@ import { failure, kubeconfigText, type Asked } from '../../support/kube-client/f
 import { context, logger, server, standalone, renewFixture } from './fixture.ts';
 import { testConfig } from '../../support/webhook/replica-context.ts';
 import { patience } from '../../support/patience.ts';
-import { addFeatures } from '../../../src/features/all.ts';
+import { addFeatures } from '../../../src/commands/serve/features.ts';
 
 beforeEach(renewFixture);
 

@@ -5,7 +5,7 @@ import type { RawServeFlags } from '../../../src/webhook/replica/config.ts';
 import { ReplicaComponents, type ReplicaComponent } from '../../../src/webhook/replica/components.ts';
 import { shutdownDeadline, leaveService, type ShutdownOptions } from '../../../src/webhook/shutdown.ts';
 import { configure, logger, standalone, renewFixture } from './fixture.ts';
-import { removeStandIn } from '../../../src/features/stand-in/plug-in.ts';
+import { removeStandIn } from '../../../src/features/stand-in/replica/plug-in.ts';
 
 beforeEach(renewFixture);
 

@@ -88,7 +88,7 @@ test('while probes show no suspension, the RoleBinding is read only once a minut
   suspend(null);
   for (let second = 0; second < 60; second += 1) {
     expect(context.controls.suspension).toBeNull();
-    context.controls.unsuspendedAt = context.clock.monotonicMs();
+    context.controls.seenNotSuspendedAt = context.clock.monotonicMs();
     await wait(1);
   }
   expect(context.controls.suspension).not.toBeNull();

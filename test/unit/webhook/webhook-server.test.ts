@@ -15,7 +15,7 @@ import { testContext } from '../../support/webhook/replica-context.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 
 const believing = {
-  callKey: { believes: () => true, isUnknownIn: () => false },
+  callKey: { isFromApiServer: () => true, isUnknownIn: () => false },
   catchUp: () => Promise.resolve(),
 };
 

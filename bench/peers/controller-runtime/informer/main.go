@@ -23,7 +23,7 @@ func main() {
 	caFile := flag.String("ca-file", "", "file with its CA certificate")
 	flag.Parse()
 
-	config := &rest.Config{Host: *server, TLSClientConfig: rest.TLSClientConfig{CAFile: *caFile}, QPS: -1}
+	config := &rest.Config{Host: *server, CAFile: *caFile, QPS: -1}
 	config.ContentType = runtime.ContentTypeProtobuf
 	client := coordination.NewForConfigOrDie(config)
 	source := cache.NewListWatchFromClient(client.RESTClient(), "leases", "", fields.Everything())

@@ -44,7 +44,6 @@ export function positionOnTimeAxis({ fromMs, toMs }: TimePeriod, atMs: number): 
   return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
 }
 
-/** The violations that overlap the timeline's period. */
 export function drawnRejections({ rejections, fromMs, toMs }: LockTimeline): readonly LoggedViolation[] {
   return rejections.filter(({ atMs, lastMs }) => lastMs >= fromMs && atMs <= toMs);
 }
@@ -69,7 +68,8 @@ export function* timeAxisTicks(
   const stepMs = tickSteps.find((each) => each >= stepMinMs) ?? Math.ceil(stepMinMs / day) * day;
   for (let atMs = Math.ceil(fromMs / stepMs) * stepMs; atMs <= toMs; atMs += stepMs) {
     const time = new Date(atMs).toISOString();
-    yield [atMs, stepMs >= day ? time.slice(5, 10) : time.slice(11, stepMs >= minute ? 16 : 19)];
+    const timeOfDay = stepMs >= minute ? time.slice(11, 16) : time.slice(11, 19);
+    yield [atMs, stepMs >= day ? time.slice(5, 10) : timeOfDay];
   }
 }
 
@@ -84,7 +84,7 @@ export function formatSpanTimes(
   const { kind, fromMs, toMs, isFromKnown, isToKnown } = span;
   const hasStart = isFromKnown || fromMs > timeline.fromMs;
   const hasEnd = isToKnown || toMs < timeline.toMs;
-  const end = timeline.isLive && toMs === timeline.toMs ? 'now' : formatRfc3339Seconds(toMs);
+  const end = timeline.isLive && span === timeline.spans.at(-1) ? 'now' : formatRfc3339Seconds(toMs);
   return {
     from: hasStart ? `${isFromKnown || kind === 'unknown' ? '' : '<='}${formatRfc3339Seconds(fromMs)}` : '-',
     to: hasEnd ? `${isToKnown || kind === 'unknown' ? '' : '>='}${end}` : '-',

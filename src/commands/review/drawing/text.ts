@@ -1,8 +1,9 @@
 /** Draws a lock's timeline as text for a terminal. */
 import { enforcementActions } from '../../../core/reasons.ts';
-import { loggedLockName } from '../../../features/diagnosis/checked-writes.ts';
+import { loggedLockName } from '../../../diagnosis/evidence/checked-writes.ts';
+import { shellStep } from '../../../text/print/advice.ts';
 import { shortenHolder } from '../../../text/print/cells.ts';
-import { Table, truncateMiddle } from '../../../text/print/table.ts';
+import { Table } from '../../../text/print/table.ts';
 import {
   createTextStyler,
   supportsColour,
@@ -10,10 +11,10 @@ import {
   type TextStyler,
 } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
+import { padToWidth, textWidth, truncateMiddle } from '../../../text/print/width.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { describeCoverage, type TimeCoverage } from '../../../features/summary/coverage.ts';
 import { formatIncidents } from '../../output/incident-text.ts';
-import type { ReviewIo } from '../../cli/review-io.ts';
 import { lockDisplayName } from '../../../inspect/logs/entry.ts';
 import { outcomeLabels, outcomeColors, shortUsername } from '../../../inspect/logs/rejections.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
@@ -27,6 +28,7 @@ import {
   formatSpanTimes,
   drawnRejections,
 } from './layout.ts';
+import type { CommandIo } from '../../cli/io.ts';
 
 const unicode = {
   held: '█',
@@ -53,7 +55,7 @@ const listMax = 40;
 export function renderTimelineText(
   timeline: LockTimeline,
   coverage: TimeCoverage,
-  { stdout, env }: ReviewIo,
+  { stdout, env }: CommandIo,
 ): string {
   const width = Math.max(widthMin, Math.min(widthMax, stdout.columns ?? 100));
   const paint = createTextStyler(supportsColour(stdout, env));
@@ -65,7 +67,7 @@ export function renderTimelineText(
     ...chart(timeline, { width, isUtf8, isPiped: terminalWidthOrInfinity(stdout) === Infinity }, paint),
     `\n${[tables(timeline, terminalWidthOrInfinity(stdout)), ...formatIncidents(timeline.incidents, supportsColour(stdout, env))].join('\n\n')}\n`,
     ...describeCoverage(coverage),
-    `This is drawn from logs alone. For what the cluster has kept besides: lockwarden diagnose ${printable(loggedLockName(timeline.lock))}\n`,
+    `This is drawn from logs alone. For what the cluster has kept besides: ${shellStep`lockwarden diagnose ${loggedLockName(timeline.lock)}`}\n`,
   ].join('\n');
   return isUtf8 ? text : text.replaceAll('…', '...').replaceAll('’', "'");
 }
@@ -88,11 +90,12 @@ function* chart(
     ...lane,
     label: truncateMiddle(printable(shortenHolder(lane.label)), isPiped ? Infinity : labelMax),
   }));
-  const labelWidth = Math.max(labelMin, ...lanes.map(({ label }) => label.length)) + 2;
+  const labelWidth = Math.max(labelMin, ...lanes.map(({ label }) => textWidth(label))) + 2;
   const cells = width - Math.min(labelWidth, labelMax + 2) - 1;
   const cellAt = (ms: number): number =>
     Math.min(cells - 1, Math.floor(positionOnTimeAxis(timeline, ms) * cells));
-  const line = (label: string, content: string): string => (label.padEnd(labelWidth) + content).trimEnd();
+  const line = (label: string, content: string): string =>
+    (padToWidth(label, labelWidth) + content).trimEnd();
 
   for (const { label, kind, spans } of lanes) {
     const row = Array<string>(cells).fill(' ');
@@ -123,7 +126,7 @@ function* chart(
 
 function tables(timeline: LockTimeline, width: number): string {
   const { spans, rejections } = timeline;
-  const nameOf = width === Infinity ? String : shortenHolder;
+  const nameOf = (holder: string): string => (width === Infinity ? holder : shortenHolder(holder));
   const holders = new Table<TimelineSpan>(
     [
       ['FROM', (span) => formatSpanTimes(span, timeline).from],

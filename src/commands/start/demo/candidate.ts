@@ -68,7 +68,6 @@ export async function runCandidate(args: readonly string[]): Promise<number> {
 
 interface Work {
   readonly client: KubeClient;
-  /** The ConfigMap with the counter. */
   readonly numbers: ObjectLocation<ConfigMap>;
   readonly identity: string;
   readonly signal: AbortSignal;

@@ -149,7 +149,7 @@ async function reportStatus(
   await patch(admin, target, { status: { phase, conditions, containerStatuses: [container] } });
 }
 
-/** Creates the policy that releases a dead holder's lock. Resolves once lockwarden has written its Ready condition. */
+/** Creates the policy that releases a dead holder's lock. Resolves once lockwarden reports it as Ready. */
 export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal): Promise<void> {
   const { kind } = lockPolicyDefinition;
   const policies = { ...policyResources[kind], namespace };
@@ -158,7 +158,8 @@ export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal
   await create(admin, policies, body);
   const isReady = async (): Promise<true | null> => {
     const { status } = await getOrThrow(admin, { ...policies, ...metadata });
-    return status?.conditions?.some(({ type }) => type === 'Ready') === true ? true : null;
+    const ready = status?.conditions?.find(({ type }) => type === 'Ready');
+    return ready?.status === 'True' ? true : null;
   };
   await pollUntil(isReady, {
     what: `policy ${metadata.name} is in force`,

@@ -1,7 +1,7 @@
 /** Sends lockwarden's own log to a file during the demo, so that log lines do not bury the demo's explanations in the terminal. */
 import { closeSync, openSync } from 'node:fs';
 import { textAt } from '../../../core/locks/json.ts';
-import { grantAdvice } from '../../../kube-client/errors.ts';
+import { isKubeError } from '../../../kube-client/errors.ts';
 import { printable } from '../../../text/print/text.ts';
 import { logLevels, type LogLevel } from '../../../webhook/log/log-level.ts';
 import { createBufferedLogger, type Log, type BufferedLogger } from '../../../webhook/log/logger.ts';
@@ -16,6 +16,8 @@ export class DemoLog {
   readonly #fd: number;
   readonly #logging: BufferedLogger;
   readonly #print: (line: string) => void;
+  /** The messages of the requests that have failed for a missing permission. */
+  readonly #denials = new Set<string>();
   #showsRejections = false;
   #hasLackedPermission = false;
 
@@ -31,6 +33,11 @@ export class DemoLog {
     this.#showsRejections = true;
   }
 
+  /** Notes why a request of the replica has failed, because its log line has only the error's message. */
+  noteFailedRequest(error: unknown): void {
+    if (isKubeError(error, 'forbidden') && error.missing !== null) this.#denials.add(error.message);
+  }
+
   async close(): Promise<void> {
     await this.#logging.close();
     closeSync(this.#fd);
@@ -42,7 +49,7 @@ export class DemoLog {
     if (msg === writeRejectedLogMessage && !this.#showsRejections) return;
     const detail = ['detail', 'error', 'reason'].map((key) => textAt(fields, key)).find(Boolean);
     const sentence = `${msg}${detail === undefined ? '' : `: ${detail}`}`;
-    if (sentence.includes(grantAdvice)) this.#printLackOfPermission();
+    if (this.#denials.has(textAt(fields, 'reason'))) this.#printLackOfPermission();
     else this.#print(printable(`   (lockwarden logs: ${sentence})`));
   }
 

@@ -1,3 +1,4 @@
+/** Starts a candidate of an election as a child process, and reads the events that it prints. The demo and the tests use it. */
 import { createInterface } from 'node:readline';
 import { Subprocess } from '../../../sandbox/subprocess.ts';
 
@@ -20,7 +21,6 @@ export interface CandidateOptions {
   readonly command?: readonly string[];
   readonly kubeconfig: string;
   readonly namespace: string;
-  /** The name of the Lease. */
   readonly name: string;
   readonly identity: string;
   readonly leaseDurationMs?: number;
@@ -28,8 +28,6 @@ export interface CandidateOptions {
   readonly retryPeriodMs?: number;
   /** Like client-go's `ReleaseOnCancel`. */
   readonly releaseOnCancel?: boolean;
-  /** Simulates a bug in the client-go candidate: it treats every lease as only this long. Must be whole seconds. */
-  readonly impatienceMs?: number;
   /** The ConfigMap in which the candidate increments a counter while it leads. */
   readonly numbers?: string;
 }
@@ -90,7 +88,7 @@ export class CandidateProcess extends Subprocess {
 }
 
 function flagsOf(options: CandidateOptions): string[] {
-  const { impatienceMs, numbers } = options;
+  const { numbers } = options;
   return [
     `--kubeconfig=${options.kubeconfig}`,
     `--namespace=${options.namespace}`,
@@ -100,7 +98,6 @@ function flagsOf(options: CandidateOptions): string[] {
     `--renew-deadline=${options.renewDeadlineMs ?? 2_000}ms`,
     `--retry-period=${options.retryPeriodMs ?? 250}ms`,
     `--release-on-cancel=${options.releaseOnCancel ?? false}`,
-    ...(impatienceMs === undefined ? [] : [`--impatience=${impatienceMs}ms`]),
     ...(numbers === undefined ? [] : [`--numbers=${numbers}`]),
   ];
 }

@@ -36,7 +36,7 @@ interface DemoOptions {
 }
 
 const candidateCount = 4;
-/** LIMIT: the lease is the one in the README's answer. Two renewals fit into the deadline. */
+/** LIMIT: the lease is that of the rejection which the README quotes. Two renewals fit into the deadline. */
 const readmeDurations = { leaseDurationMs: 15_000, renewDeadlineMs: 12_000, retryPeriodMs: 4_000 };
 
 /**

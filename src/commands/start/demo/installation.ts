@@ -6,6 +6,8 @@ import type { AdmissionPolicy, KubeObject } from '../../../kube-client/objects.t
 import { packageFilePath } from '../../../runtime/version.ts';
 import { loopbackAddress } from '../../../sandbox/free-port.ts';
 import { createFromManifest, lockwardenNamespace, namespace } from './cluster.ts';
+import { withAnnotations } from '../../../kube-client/annotations.ts';
+import { lastAppliedKey } from '../../../core/last-applied.ts';
 
 const manifests = [
   'install.yaml',
@@ -45,9 +47,5 @@ function withOwnHost(object: KubeObject): KubeObject {
 
 /** Adds the annotation of `kubectl apply`, without which a user's later apply would warn. */
 function asApplied(object: KubeObject): KubeObject {
-  const annotations = {
-    ...object.metadata?.annotations,
-    'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify(object),
-  };
-  return { ...object, metadata: { ...object.metadata, annotations } };
+  return withAnnotations(object, { [lastAppliedKey]: JSON.stringify(object) });
 }

@@ -5,7 +5,7 @@
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KubeClient } from '../../../kube-client/client.ts';
+import { interceptRequests, type KubeClient } from '../../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../../kube-client/errors.ts';
 import type { TokenBoundPod } from '../../../kube-client/login/identity.ts';
 import type { KubeObject } from '../../../kube-client/objects.ts';
@@ -28,7 +28,7 @@ import {
 } from './cluster.ts';
 import type { DemoLog } from './demo-log.ts';
 import { deploymentName } from './installation.ts';
-import { addFeatures } from '../../../features/all.ts';
+import { addFeatures } from '../../serve/features.ts';
 
 interface ReplicaOptions {
   readonly plane: ControlPlane;
@@ -78,19 +78,29 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
   });
   await reportPodRunning(admin, pod.name, { namespace, container: deploymentName });
   const config = configOf(pod, kubeconfig);
-  const platform = withoutHealthPort(createNodeJsPlatform(config));
+  const platform = withoutHealthPort(notingFailures(createNodeJsPlatform(config), demoLog));
   const server = new Server(config, { log: demoLog.log, clock, addFeatures, platform });
   const untilUnwanted = async (): Promise<void> => {
-    while (
-      !signal.aborted &&
-      (await find(admin, place)) !== null &&
-      (await find(admin, ownDeployment)) !== null
-    )
+    while (!signal.aborted) {
+      if ((await find(admin, place)) === null) return;
+      if ((await find(admin, ownDeployment)) === null) return;
       await sleep(pollMs);
+    }
   };
   const unwanted = untilUnwanted();
   await Promise.race([server.start().then(() => unwanted), unwanted]).finally(() => server.stop());
   await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullOnErrorKind('not-found'));
+}
+
+/** Tells the demo's log of each request that fails. */
+function notingFailures(platform: Platform, demoLog: DemoLog): Platform {
+  const noteAndThrow = (error: unknown): never => {
+    demoLog.noteFailedRequest(error);
+    throw error;
+  };
+  const createClient = (): KubeClient =>
+    interceptRequests(platform.createClient(), (request, send) => send(request).catch(noteAndThrow));
+  return { ...platform, createClient };
 }
 
 /** Leaves the health port closed. Nothing probes the demo's replica, and every user of this machine could read its metrics. */
@@ -116,7 +126,7 @@ function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
     bindAddress: loopbackAddress,
     webhookUrl: `https://${loopbackAddress}`,
     inspectRenewals: false,
-    // A longer one only helps API servers move to another replica.
+    // A longer grace period only helps API servers move to another replica.
     shutdownGracePeriod: '200ms',
     logLevel: 'info',
   });

@@ -1,9 +1,9 @@
 /** Runs `lockwarden review --cluster` on the demo's namespace, and reads its output. */
 import { z } from 'zod';
 import { isTransientError } from '../../../kube-client/errors.ts';
-import { processReviewIo } from '../../cli/review-io.ts';
 import { runReviewCommand } from '../../review/review.ts';
 import { lockwardenNamespace, namespace } from './cluster.ts';
+import { processIo } from '../../cli/io.ts';
 
 const writeSchema = z.object({
   enforcement: z.string(),
@@ -18,11 +18,11 @@ export type ReviewedWrite = z.infer<typeof writeSchema>;
 export async function reviewDemo(kubeconfig: string): Promise<readonly ReviewedWrite[]> {
   const output: string[] = [];
   const io = {
-    ...processReviewIo(),
+    ...processIo(),
     stdout: { write: (text: string) => output.push(text) },
     stderr: { write: () => true },
   };
-  const source = { kubeconfig, lockwardenNamespace, namespace, cluster: true, previous: false, files: [] };
+  const source = { kubeconfig, lockwardenNamespace, namespace, cluster: true, files: [] };
   try {
     await runReviewCommand({ ...source, output: 'json', follow: false, limit: '100' }, io);
   } catch (error) {

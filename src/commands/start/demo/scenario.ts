@@ -4,7 +4,7 @@
  */
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { KubeError, nullOnErrorKind } from '../../../kube-client/errors.ts';
-import type { Lease as LeaseObject } from '../../../kube-client/objects.ts';
+import type { Lease } from '../../../kube-client/objects.ts';
 import { create, get, patch, remove, type RequestOptions } from '../../../kube-client/requests.ts';
 import { leases } from '../../../kube-client/resources.ts';
 import { formatMicroTime } from '../../../core/locks/recorded-time.ts';
@@ -17,6 +17,7 @@ import { standInPolicyNames } from '../../../webhook/replica/names.ts';
 import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueClientName } from './cluster.ts';
 import type { CandidateProcess } from './elector.ts';
 import type { ReviewedWrite } from './review.ts';
+import { leaseRecordFromSpec, type LeaseRecord } from '../../../election/record.ts';
 
 interface ScenarioOptions {
   readonly admin: KubeClient;
@@ -27,8 +28,6 @@ interface ScenarioOptions {
   readonly signal: AbortSignal;
   readonly print: (line: string) => void;
 }
-
-type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
 
 /**
  * LIMIT: short enough to wait for, and long enough for a leader on a busy machine, whose writes take seconds. client-go's defaults are 15,
@@ -44,7 +43,7 @@ const earliestTakeoverMs = demoDurations.leaseDurationMs - 1_000;
 /** LIMIT: even a takeover and the renewal after it need little more than one lease. */
 const renewalTimeoutMs = 5 * demoDurations.leaseDurationMs;
 /** LIMIT: the lock is protected, and a rejection is logged, within seconds, or later on a busy machine. */
-const guardedTimeoutMs = 120_000;
+const protectionTimeoutMs = 120_000;
 
 const place = { ...leases, namespace, name: lockName };
 
@@ -58,9 +57,11 @@ const emptying: Write = (client, options) => patch(client, place, { spec: { hold
  */
 export class DemoScenario {
   readonly #options: ScenarioOptions;
+  readonly #print: ScenarioOptions['print'];
 
   constructor(options: ScenarioOptions) {
     this.#options = options;
+    this.#print = options.print;
   }
 
   /** Resolves to the first leader, who is elected before lockwarden is installed. */
@@ -87,16 +88,12 @@ export class DemoScenario {
    * the leader's pod.
    */
   async #untilProtected({ identity }: CandidateProcess): Promise<void> {
-    const { rogue, signal } = this.#options;
+    const { rogue } = this.#options;
     const isRejected = async (): Promise<true | null> => {
       const answer = await emptying(rogue, { query: { dryRun: 'All' } }).catch(nullOnErrorKind('forbidden'));
-      return answer === null || null;
+      return answer === null ? true : null;
     };
-    await pollUntil(isRejected, {
-      what: 'lockwarden protects the lock',
-      timeoutMs: guardedTimeoutMs,
-      signal,
-    });
+    await this.#until('lockwarden protects the lock', isRejected);
     this.#print(`1. lockwarden starts. It protects ${identity}, which was there first and is not restarted.`);
   }
 
@@ -120,12 +117,8 @@ export class DemoScenario {
    * write is then repeated.
    */
   #requireRejection(reason: ViolationReason, write: Write): Promise<string> {
-    const { rogue, signal } = this.#options;
-    return pollUntil(() => rejectionOf(reason, rogue, write), {
-      what: `the webhook, and not the stand-in, rejects a write as ${reason}`,
-      timeoutMs: guardedTimeoutMs,
-      signal,
-    });
+    const what = `the webhook, and not the stand-in, rejects a write as ${reason}`;
+    return this.#until(what, () => rejectionOf(reason, this.#options.rogue, write));
   }
 
   #asRogue(write: (holder: string, nowMs: number) => Write): Write {
@@ -133,12 +126,12 @@ export class DemoScenario {
   }
 
   async #untilReviewed(): Promise<void> {
-    const { review, signal } = this.#options;
-    await pollUntil(async () => (await review()).find(isRejectedTheft) ?? null, {
-      what: '`lockwarden review` shows the rejected theft',
-      timeoutMs: guardedTimeoutMs,
-      signal,
-    });
+    const findTheft = async () => (await this.#options.review()).find(isRejectedTheft) ?? null;
+    await this.#until('`lockwarden review` shows the rejected theft', findTheft);
+  }
+
+  #until<T>(what: string, check: () => Promise<T | null>): Promise<T> {
+    return pollUntil(check, { what, timeoutMs: protectionTimeoutMs, signal: this.#options.signal });
   }
 
   async #crash(leader: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
@@ -201,7 +194,7 @@ export class DemoScenario {
   }
 
   /** Kills the leader, and resolves to the Lease with its last renewal. */
-  async #kill(leader: CandidateProcess): Promise<Lease> {
+  async #kill(leader: CandidateProcess): Promise<LeaseRecord> {
     await leader.kill();
     const last = await readLease(this.#options.admin);
     if (last?.holder === leader.identity) return last;
@@ -209,7 +202,7 @@ export class DemoScenario {
   }
 
   async #takeover(
-    last: Lease,
+    last: LeaseRecord,
     candidates: readonly CandidateProcess[],
   ): Promise<{ successor: CandidateProcess; gapMs: number }> {
     const next = await this.#nextRenewal('another candidate takes over', (holder) => holder !== last.holder);
@@ -226,10 +219,10 @@ export class DemoScenario {
   }
 
   /** Waits for a renewal after this call. */
-  #nextRenewal(what: string, isExpected: (holder: string) => boolean = () => true): Promise<Lease> {
+  #nextRenewal(what: string, isExpected: (holder: string) => boolean = () => true): Promise<LeaseRecord> {
     const { admin, signal } = this.#options;
-    let previous: Lease | null = null;
-    const poll = async (): Promise<Lease | null> => {
+    let previous: LeaseRecord | null = null;
+    const poll = async (): Promise<LeaseRecord | null> => {
       const lease = await readLease(admin);
       if (lease === null || lease.holder === '' || !isExpected(lease.holder)) return null;
       const isRenewal = previous?.holder === lease.holder && previous.renewTime !== lease.renewTime;
@@ -238,21 +231,11 @@ export class DemoScenario {
     };
     return pollUntil(poll, { what, timeoutMs: renewalTimeoutMs, signal });
   }
-
-  #print(line: string): void {
-    this.#options.print(line);
-  }
 }
 
-async function readLease(client: KubeClient): Promise<Lease | null> {
+async function readLease(client: KubeClient): Promise<LeaseRecord | null> {
   const found = await get(client, place);
-  if (found === null) return null;
-  const { spec } = found;
-  return {
-    holder: spec?.holderIdentity ?? '',
-    acquireTime: spec?.acquireTime ?? '',
-    renewTime: spec?.renewTime ?? '',
-  };
+  return found && leaseRecordFromSpec(found.spec);
 }
 
 function creation(holder: string, nowMs: number): Write {
@@ -268,11 +251,14 @@ function theft(holder: string, nowMs: number): Write {
   return (client) => patch(client, place, { spec: acquiredBy(holder, nowMs) });
 }
 
-function acquiredBy(holderIdentity: string, nowMs: number): NonNullable<LeaseObject['spec']> {
+function acquiredBy(holderIdentity: string, nowMs: number): NonNullable<Lease['spec']> {
   return { holderIdentity, acquireTime: formatMicroTime(nowMs), renewTime: formatMicroTime(nowMs) };
 }
 
-function candidateHolding({ holder }: Lease, candidates: readonly CandidateProcess[]): CandidateProcess {
+function candidateHolding(
+  { holder }: LeaseRecord,
+  candidates: readonly CandidateProcess[],
+): CandidateProcess {
   const found = candidates.find(({ identity }) => identity === holder);
   if (found === undefined) throw failure(`\`${holder}\` has taken the lock, but is not a candidate`);
   return found;

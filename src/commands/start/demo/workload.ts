@@ -29,7 +29,7 @@ export class DemoWorkload {
     this.#template = template;
   }
 
-  /** Starts a candidate in a pod with a new name. Under a deleted leader's name, it would go on leading. */
+  /** Starts a candidate in a pod with a new name. With the name of a deleted leader, it would take that leader's lock for its own. */
   async addPod(signal: AbortSignal): Promise<CandidateProcess> {
     const { namespace, name: account } = this.#template;
     const name = `${account}-${this.#podCount++}`;

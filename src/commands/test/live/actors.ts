@@ -18,6 +18,7 @@ import type { Actor, Principal, Test } from '../test-case.ts';
 import { CreatedObjects } from './created.ts';
 import { requireIdentity } from './proxied.ts';
 import type { TestSession } from './session.ts';
+import { nullOnErrorKind } from '../../../kube-client/errors.ts';
 
 /** LIMIT: far longer than a usual test runs. */
 const tokenSeconds = 3_600;
@@ -43,7 +44,8 @@ export class LiveActors {
     const principals = principalsOf(test);
     for (const account of principals.filter((as) => as.kind === 'account')) {
       const path = objectPath({ ...serviceAccounts, namespace: account.namespace, name: account.name });
-      await this.#created.createIfAbsent(path, () => createServiceAccount(admin, account));
+      const creation = this.#created.create(path, () => createServiceAccount(admin, account));
+      await creation.catch(nullOnErrorKind('already-exists'));
     }
 
     const role = { namespace, name: roleName };

@@ -33,6 +33,7 @@ export class LiveCluster implements TestCluster {
   readonly #actors: Pick<LiveActors, 'clientOf'>;
   readonly #container: string;
   readonly #place: ObjectLocation<LockObject>;
+  /** When the current step was scheduled. Infinity before the first, so that no delay counts. */
   #dueMs = Infinity;
   /** The actor that last took the lock. Null if none has, or if that actor has released it. */
   #holder: { readonly actor: Actor; readonly record: ClientElectionRecord } | null = null;

@@ -28,17 +28,6 @@ export class CreatedObjects {
     }
   }
 
-  /** Creates and tracks an object, and returns whether it did. An existing object is not tracked. */
-  async createIfAbsent(path: string, send: () => Promise<unknown>): Promise<boolean> {
-    try {
-      await this.create(path, send);
-      return true;
-    } catch (error) {
-      if (isKubeError(error, 'already-exists')) return false;
-      throw error;
-    }
-  }
-
   /** Deletes the tracked objects, newest first. Returns the API paths that could not be deleted. */
   async removeAll(): Promise<readonly string[]> {
     const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 };

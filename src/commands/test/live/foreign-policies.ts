@@ -1,4 +1,4 @@
-/** Finds the LockPolicies that somebody else has put on a stage, as policy engines do with each new namespace. */
+/** Finds the LockPolicies that somebody else has put into a test's namespace, as policy engines do with each new namespace. */
 import { nullOnErrorKind } from '../../../kube-client/errors.ts';
 import { listPages } from '../../../kube-client/list.ts';
 import { policyResources } from '../../../policy/api.ts';

@@ -1,6 +1,6 @@
 /**
- * Marks the stages of running tests with labels on lockwarden's own namespace. The mark of a lock keeps its thefts out of all reports, and
- * that of a namespace keeps the cluster's policies out of it. Replicas that know only the first kind ignore the second.
+ * Marks the locks and namespaces of running tests with labels on lockwarden's own namespace. The mark of a lock keeps its thefts out of all
+ * reports, and that of a namespace keeps the cluster's policies out of it. Replicas that know only the first kind ignore the second.
  */
 import { isKubeError } from '../../../kube-client/errors.ts';
 import type { Namespace } from '../../../kube-client/objects.ts';
@@ -21,7 +21,6 @@ import type { Stage } from './stage.ts';
  */
 const marginMs = 600_000;
 
-/** The marks of the tests that play together. */
 export class TestMarks {
   readonly #session: TestSession;
   readonly #namespace: ObjectLocation<Namespace>;

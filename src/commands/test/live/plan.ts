@@ -1,4 +1,7 @@
-/** Works out offline where, how fast and beside which others each test plays. That takes the CPU, so no test may be playing meanwhile. */
+/**
+ * Plans `test --cluster`: each test's stage (its own namespaces and policies), its speed, and which tests run together. Planning runs the
+ * tests offline, which keeps the CPU busy, so no test may run on the cluster meanwhile.
+ */
 import { randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { smallestScaleOf } from '../offline/run.ts';

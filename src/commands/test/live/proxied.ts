@@ -7,7 +7,7 @@ import { pollUntil } from '../../../runtime/until.ts';
 import type { Principal } from '../test-case.ts';
 
 /** LIMIT: an API server knows a new token within moments. */
-const knownMs = 5_000;
+const identityTimeoutMs = 5_000;
 
 /** The error for a proxy that keeps an actor's identity from the API server. It ends the whole run, because every suite would meet it. */
 export class ProxyObstacle extends LockwardenError {
@@ -28,10 +28,10 @@ export async function requireIdentity(client: KubeClient, as: Principal, signal:
   const wanted = isAccount ? `system:serviceaccount:${as.namespace}:${as.name}` : as.name;
   const check = () =>
     readOwnUserInfo(client, signal).catch((error: unknown) => {
-      if (error instanceof KubeError && mayPass(error)) return null;
+      if (error instanceof KubeError && isWorthRetrying(error)) return null;
       throw error;
     });
-  const wait = { what: `the API server knows \`${wanted}\``, timeoutMs: knownMs, signal };
+  const wait = { what: `the API server knows \`${wanted}\``, timeoutMs: identityTimeoutMs, signal };
   const { name } = await pollUntil(check, wait).catch((error: unknown) => {
     if (!isAccount || !(error instanceof LockwardenError || isLoginRejected(error))) throw error;
     throw new ProxyObstacle(client.server, 'accepts your login, but not the token of a ServiceAccount');
@@ -43,7 +43,7 @@ export async function requireIdentity(client: KubeClient, as: Principal, signal:
  * Whether an error may go away, and so is retried: the API server's own 401, or a reset, with which a proxy may also demand a client
  * certificate.
  */
-function mayPass({ reason, cause }: KubeError): boolean {
+function isWorthRetrying({ reason, cause }: KubeError): boolean {
   return reason === 'Unauthorized' || ['ECONNRESET', 'EPIPE'].includes(systemErrorCodeOf(cause) ?? '');
 }
 

@@ -1,18 +1,21 @@
-/** Plays a test offline before the first write, to check what a client cannot see, and whether it needs the real name of a namespace. */
+/**
+ * Plays a test offline before `test --cluster` runs it. That checks its `audit` results, which a client cannot see, and whether it can pass
+ * on its stage: the namespaces with new names that it gets on the cluster.
+ */
 import { PolicyStore } from '../../../policy/store.ts';
 import { testMarkPrefix } from '../../../policy/test-namespaces.ts';
 import { namespaceNameLabel } from '../../../policy/selector.ts';
 import { webhooksForPolicies } from '../../../inspect/admission/webhooks.ts';
-import { OfflineCluster } from '../offline/cluster.ts';
-import { punctual } from '../offline/run.ts';
-import { hasTestPassed, TestStepRunner, type ExecutedTestSteps } from '../play.ts';
+import { playOnce, punctual } from '../offline/run.ts';
+import { hasTestPassed, type ExecutedTestSteps } from '../play.ts';
 import { offlineOwnNamespace, type Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
+import { inlineStep } from '../../../text/print/advice.ts';
 import type { Stage } from './stage.ts';
 
 /** The offline failure of a test that a cluster could let pass, because a recorded write looks like an allowed one. Null if there is none. */
 export async function unseenFailureOf(test: Test, suite: Suite): Promise<ExecutedTestSteps | null> {
-  const { steps } = await new TestStepRunner(test, new OfflineCluster(test.lock, suite, punctual), 1).play();
+  const { steps } = await playOnce(test, suite, punctual);
   const last = steps.at(-1);
   if (last === undefined || last.passed) return null;
   const isUnseen =
@@ -25,15 +28,14 @@ export async function unseenFailureOf(test: Test, suite: Suite): Promise<Execute
 
 /** Why a test that passes offline cannot pass on its stage. Null if it can, or if it also fails offline. */
 export async function whyStageDiffers(test: Test, suite: Suite, stage: Stage): Promise<string | null> {
-  const cluster = new OfflineCluster(stage.test.lock, stagedSuite(suite, stage), punctual);
-  const staged = await new TestStepRunner(stage.test, cluster, 1).play();
+  const staged = await playOnce(stage.test, stagedSuite(suite, stage), punctual);
   if (hasTestPassed(staged)) return null;
-  const original = await new TestStepRunner(test, new OfflineCluster(test.lock, suite, punctual), 1).play();
+  const original = await playOnce(test, suite, punctual);
   if (!hasTestPassed(original)) return null;
   const step = staged.steps.at(-1);
   const needs =
     step?.action === 'write'
-      ? 'a fence, which `lockwarden fence prove FILE` tries in a cluster'
+      ? `a fence, which ${inlineStep`lockwarden fence prove FILE`} tries in a cluster`
       : 'the real name of a namespace, and in a cluster each test has its own';
   return `line ${step?.line ?? test.line} needs ${needs}; run this test without --cluster`;
 }

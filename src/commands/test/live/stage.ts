@@ -3,7 +3,6 @@
  * else. So a test meets no real lock, and two runs share no object. No I/O.
  */
 import type { ClusterLockPolicySpec } from '../../../policy/api.ts';
-import { isExcludedNamespace } from '../../../policy/built-in.ts';
 import type { Policy } from '../../../policy/policy.ts';
 import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
 import {
@@ -16,12 +15,12 @@ import type { Suite, SuitePolicy } from '../suite.ts';
 import type { Actor, Test, Principal } from '../test-case.ts';
 import { principalsOf } from './actors.ts';
 import { objectNameLengthMax } from '../../../core/names/object-name.ts';
+import { policiesIn } from '../../review/held-back.ts';
 
 /** The namespaces and policies that one test gets on a cluster. */
 export interface Stage {
   /** The test with the names of the stage. */
   readonly test: Test;
-  /** The labels of the namespaces to create, by their names. */
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly policies: readonly SuitePolicy[];
   /** Puts the suite's names into a message that lacks them, such as one of the API server. */
@@ -76,9 +75,7 @@ function movedTest(test: Test, staged: Staged): Test {
  */
 function movedPolicies(named: string, { store }: Suite, staged: Staged): readonly SuitePolicy[] {
   const namespace = staged(named);
-  const policies = store
-    .policiesFor(named)
-    .filter(({ spec }) => !isExcludedNamespace(named) || spec.match?.namespaces?.includes(named) === true);
+  const policies = policiesIn(store, named);
   const rankOf = ({ scope }: Policy): number => scope.namespaceRank(named, store.labelsOf(named)) ?? 0;
   const ranks = [...new Set(policies.map(rankOf))].sort((a, b) => a - b);
   return policies.map((policy) => {

@@ -125,7 +125,8 @@ export class ApiServerModel {
   ): Promise<WebhookResponses> {
     const { kind, namespace, name } = this.#lock;
     const { group, version, resource } = lockKindApiInfo[kind];
-    const verb = oldObject === null ? 'Create' : object === null ? 'Delete' : 'Update';
+    const verbIfStored = object === null ? 'Delete' : 'Update';
+    const verb = oldObject === null ? 'Create' : verbIfStored;
     const responses = await this.#environment.admit({
       uid: this.#newUid(),
       kind: { group, version, kind },

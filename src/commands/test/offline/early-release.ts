@@ -35,13 +35,8 @@ const kubeletMs = 1_000;
 export function earlyReleaseAfterCrash(state: LockState, crash: Crash): ScheduledEarlyRelease | null {
   const { kind, pod, deadHolder, rhythm, nowMs, clockMs } = crash;
   const holderTerm = holderTermOf(state);
-  if (
-    kind !== 'Lease' ||
-    !deadHolder.action.startsWith('Release') ||
-    holderTerm === null ||
-    state.version === null
-  )
-    return null;
+  if (kind !== 'Lease' || !deadHolder.action.startsWith('Release')) return null;
+  if (holderTerm === null || state.version === null) return null;
   const report = podStatusAfterCrash(pod, deadHolder.container ?? 'main', nowMs + clockMs);
   if (proveProcessEnded(report, holderTerm).proof === null) return null;
   const leaseMs = lockRecordOf(state)?.leaseDurationMs ?? 0;

@@ -93,7 +93,7 @@ async function isStable(test: Test, suite: Suite, scale: number): Promise<boolea
   return true;
 }
 
-function playOnce(
+export function playOnce(
   test: Test,
   suite: Suite,
   variation: TimingVariation,

@@ -1,6 +1,7 @@
 /** Formats the results of policy tests for the terminal, as a tree of suites, tests and steps. */
 import type { TextStyler } from '../../../text/print/terminal.ts';
 import { printable, escapeCiCommands } from '../../../text/print/text.ts';
+import { padToWidth, textWidth } from '../../../text/print/width.ts';
 import { describeVerdict, messagesOf } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
 import { countTests, type SuiteResult, type TestResult } from '../result.ts';
@@ -15,7 +16,7 @@ export function treeReportOf(
   paint: TextStyler,
   untested: readonly string[] = [],
 ): string {
-  const lines = suites.flatMap((suite) => [...suiteLines(suite, paint), '']);
+  const lines = suitesToShow(suites).flatMap((suite) => [...suiteLines(suite, paint), '']);
   const { passed, failed } = countTests(suites);
   const counts =
     failed === 0
@@ -33,6 +34,17 @@ export function treeReportOf(
     ...untested.map((each) => escapeCiCommands(`${printable(each, textMax)}.`)),
   ];
   return [...head, '', ...lines.map(escapeCiCommands), `${nextStep(tests, untested)}\n`].join('\n');
+}
+
+/** Leaves out the suites in which all is well. A single test is always shown, so that `--run NAME` says what its steps got. */
+function suitesToShow(suites: readonly SuiteResult[]): readonly SuiteResult[] {
+  const { passed, failed } = countTests(suites);
+  return passed + failed === 1 ? suites : suites.filter(({ tests }) => tests.some(needsAttention));
+}
+
+/** Whether a test failed, or passed although a check could not be evaluated. */
+function needsAttention({ passed, steps }: TestResult): boolean {
+  return !passed || steps.some(({ outcome }) => outcome.failure !== undefined);
 }
 
 function nextStep(tests: readonly TestResult[], untested: readonly string[]): string {
@@ -65,11 +77,11 @@ function titleOf({ test, passed, coveredBy, scale }: TestResult, paint: TextStyl
 }
 
 function* testLines({ test, why, steps }: TestResult, path: string, paint: TextStyler): Generator<string> {
-  const width = Math.max(...steps.map((step) => labelOf(step).length));
+  const width = steps.reduce((widest, step) => Math.max(widest, textWidth(labelOf(step))), 0);
   const skipped = test.steps.length - steps.length;
   for (const step of steps) {
     const { outcome } = step;
-    const label = `   ${labelOf(step).padEnd(width)}  `;
+    const label = `   ${padToWidth(labelOf(step), width)}  `;
     if (step.passed) {
       yield paint('dim', `${label}${describeVerdict(outcome)}${noteOn(step)}`);
       if (outcome.failure !== undefined) yield `${indent}${printable(outcome.failure, textMax)}`;
@@ -96,11 +108,14 @@ function labelOf({ at, actor, action }: StepResult): string {
   return `${formatStepTime(at).padStart(6)}  ${printable(`${actor.name} ${action}`, textMax)}`;
 }
 
-/** Formats the time of a step, such as `5s`, `1m30s` or `250ms`. */
+/** Formats the time of a step, such as `5s`, `1m30s`, `2d` or `250ms`. */
 export function formatStepTime(ms: number): string {
   if (ms > 0 && ms < 1_000) return `${ms}ms`;
-  const minutes = Math.floor(ms / 60_000);
-  const seconds = (ms % 60_000) / 1_000;
-  if (minutes === 0) return `${seconds}s`;
-  return seconds === 0 ? `${minutes}m` : `${minutes}m${seconds}s`;
+  const parts = [
+    `${Math.floor(ms / 86_400_000)}d`,
+    `${Math.floor(ms / 3_600_000) % 24}h`,
+    `${Math.floor(ms / 60_000) % 60}m`,
+    `${(ms % 60_000) / 1_000}s`,
+  ];
+  return ms === 0 ? '0s' : parts.filter((part) => parseFloat(part) > 0).join('');
 }

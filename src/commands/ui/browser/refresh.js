@@ -1,16 +1,23 @@
 /**
- * Fetches the page every two seconds, and replaces the content if it has changed. Updates pause while text is selected, so that users can
- * copy it. Without the script, the page works but does not update.
+ * Fetches the page every two seconds, and changes only the nodes that differ, so that selected text stays selected. Each page says for how
+ * long it is current. If no newer one arrives by then, for whatever reason, its claims are replaced (see claim.ts).
  */
 
-/** @typedef {{ key: string, index: number, path?: string }} Place */
+/** @typedef {{ key: string, index: number, path?: string }} Place How to find an element again: see `keyOf`. */
+/** @typedef {{ wallMs: number, runningMs: number }} Moment */
+
+/** LIMIT: feels live, and lets a few fetches fail before the page expires. */
+const pollMs = 2000;
+/** LIMIT: longer than the server waits for the cluster. */
+const fetchTimeoutMs = 15_000;
+/** LIMIT: how often the page's age is checked. A single timer would not do, because timers stand still while the machine sleeps. */
+const checkMs = 200;
 
 /** @type {(selector: string, root?: ParentNode) => HTMLElement[]} */
 const all = (selector, root = document) => Array.from(root.querySelectorAll(selector));
-const [live, status, protection] = ['#live', '#status', '#protection'].map((each) => all(each)[0]);
 const form = document.querySelector('form');
-let answeredAt = new Date();
-// Updates and links replace the focused element, so it is found again by its key and its place among those with the same key.
+
+// Updates and links may replace the focused element, so it is found again by its key and its place among those with the same key.
 /** @param {Element} element */
 const keyOf = (element) => `${element.tagName}${element.getAttribute('rel') ?? element.getAttribute('href')}`;
 /** @param {string} key */
@@ -31,63 +38,113 @@ function focusOn(element, preventScroll) {
   element?.focus({ preventScroll });
 }
 
-async function refresh() {
-  if (!live || !status || !protection) return;
-  try {
-    const url = location.href;
-    const response = await fetch(url);
-    if (response.status === 403) {
-      showLost('this page is from an earlier run; open the address that lockwarden has printed');
-      return;
-    }
-    if (!response.ok) throw new Error(response.statusText);
-    const page = new DOMParser().parseFromString(await response.text(), 'text/html');
-    const next = page.querySelector('#live');
-    const banner = page.querySelector('#protection');
-    const state = page.querySelector('#status');
-    if (banner === null || state === null) throw new Error('another page');
-    if (banner.innerHTML !== protection.innerHTML) protection.replaceChildren(...banner.childNodes);
-    answeredAt = new Date();
-    const { textContent, className } = state;
-    status.textContent = textContent || 'live';
-    status.className = className;
-    const isOpen = live.querySelector('details')?.open ?? false;
-    if (next === null || url !== location.href || getSelection()?.isCollapsed === false) return;
-    next.querySelector('details')?.toggleAttribute('open', isOpen);
-    if (next.innerHTML === live.innerHTML) return;
-    const { activeElement } = document;
-    const focused = activeElement && live.contains(activeElement) ? placeOf(activeElement) : null;
-    const scrolled = all('.rejections ol', live).map((each) => ({
-      left: each.scrollLeft,
-      top: each.scrollTop,
-    }));
-    live.replaceChildren(...next.childNodes);
-    live.querySelectorAll('.rejections ol').forEach((each, index) => each.scrollTo(scrolled[index]));
-    if (focused !== null) focusOn(elementAt(focused), true);
-  } catch {
-    showLost('this page gets no answer');
+/** @returns {Place | null} */
+function focusedPlace() {
+  const { activeElement } = document;
+  return activeElement?.closest('#live') ? placeOf(activeElement) : null;
+}
+
+/** @returns {Moment} */
+const now = () => ({ wallMs: Date.now(), runningMs: performance.now() });
+
+/** When the shown page was asked for, and for how long after that it is current. */
+let shown = {
+  askedAt: { wallMs: Date.now() - performance.now(), runningMs: 0 },
+  currentForMs: Number(document.body.dataset['currentMs']),
+};
+
+function expireIfDue() {
+  const { askedAt, currentForMs } = shown;
+  // The running time may stand still while the machine sleeps, and the wall clock may be set back.
+  const ageMs = Math.max(Date.now() - askedAt.wallMs, performance.now() - askedAt.runningMs);
+  if (ageMs >= currentForMs) expire();
+}
+
+function expire() {
+  for (const claim of all('[data-expired]')) {
+    claim.innerHTML = claim.dataset['expired'] ?? '';
+    delete claim.dataset['expired'];
+  }
+}
+
+/** The attributes that the user or this script sets, and that an update leaves alone. */
+const ownAttributes = ['open', 'tabindex'];
+
+/**
+ * Makes the attributes and children of `element` equal to those of `next`, and keeps each node that can stay.
+ * @param {Element} element
+ * @param {Element} next
+ */
+function patch(element, next) {
+  for (const name of element.getAttributeNames())
+    if (!next.hasAttribute(name) && !ownAttributes.includes(name)) element.removeAttribute(name);
+  for (const { name, value } of next.attributes)
+    if (element.getAttribute(name) !== value) element.setAttribute(name, value);
+  const children = Array.from(element.childNodes);
+  const wanted = Array.from(next.childNodes);
+  for (const surplus of children.slice(wanted.length)) surplus.remove();
+  for (const [index, node] of wanted.entries()) {
+    const child = children[index];
+    if (child === undefined) element.append(node);
+    else if (child instanceof Element && node instanceof Element && child.tagName === node.tagName)
+      patch(child, node);
+    else if (!child.isEqualNode(node)) child.replaceWith(node);
   }
 }
 
 /**
- * Marks the page as outdated.
- * @param {string} reason HTML
+ * @param {Document} page
+ * @param {Moment} askedAt
  */
-function showLost(reason) {
-  if (!status || !protection) return;
-  status.className = 'lost';
-  protection.innerHTML = `<p class="doubtful"><b>Protection is not known</b> ${reason}</p>`;
-  status.textContent = `no answer since ${answeredAt.toISOString().slice(11, 19)} UTC`;
+function show(page, askedAt) {
+  const currentMs = page.body.dataset['currentMs'];
+  if (currentMs === undefined || askedAt.runningMs < shown.askedAt.runningMs) return;
+  const focused = focusedPlace();
+  for (const selector of ['head > title', '#status', '#protection', '#live']) {
+    const element = document.querySelector(selector);
+    const next = page.querySelector(selector);
+    if (element && next) patch(element, next);
+  }
+  if (focused !== null) focusOn(elementAt(focused), true);
+  shown = { askedAt, currentForMs: Number(currentMs) };
+  expireIfDue();
+}
+
+function showEarlierRun() {
+  expire();
+  for (const banner of all('#protection'))
+    banner.innerHTML =
+      '<p class="doubtful"><b>Protection is not known</b> this page is from an earlier run; open the address that lockwarden has printed</p>';
+}
+
+async function refresh() {
+  const url = location.href;
+  const askedAt = now();
+  try {
+    const response = await fetch(url, { signal: AbortSignal.timeout(fetchTimeoutMs) });
+    const page = new DOMParser().parseFromString(await response.text(), 'text/html');
+    if (response.status === 403) showEarlierRun();
+    else if (url === location.href) show(page, askedAt);
+  } catch {
+    // The page expires unless a later fetch succeeds.
+  }
 }
 
 async function poll() {
+  const pause = new Promise((resolve) => setTimeout(resolve, pollMs));
   if (!document.hidden) await refresh();
-  setTimeout(() => void poll(), 2000);
-}
-if (live) {
-  document.body.classList.add('live');
+  await pause;
   void poll();
 }
+
+document.body.classList.add('live');
+expireIfDue();
+setInterval(expireIfDue, checkMs);
+void poll();
+document.addEventListener('visibilitychange', () => {
+  expireIfDue();
+  if (!document.hidden) void refresh();
+});
 
 let debounce = 0;
 function filter() {
@@ -109,16 +166,21 @@ form?.addEventListener('submit', (event) => {
 
 document.addEventListener('click', (event) => {
   const link = /** @type {Element} */ (event.target).closest('a');
+  // Back returns to this entry of the history, and then focuses the link by which it was left.
+  if (link !== null) history.replaceState(placeOf(link), '');
   // A click without a count comes from the keyboard.
   if (link === null || event.detail > 0) return;
   sessionStorage.setItem('left', JSON.stringify({ ...placeOf(link), path: location.pathname }));
   // A link to a fragment of this page loads nothing, but takes the focus away.
   setTimeout(() => focusOn(link, true));
 });
+// After a navigation, focuses the link that was followed, or the row of the lock whose page was left.
 addEventListener('pageshow', () => {
   /** @type {unknown} */
   const stored = JSON.parse(sessionStorage.getItem('left') ?? 'null');
-  const left = /** @type {Place | null} */ (stored);
+  /** @type {unknown} */
+  const followed = history.state;
+  const left = /** @type {Place | null} */ (stored ?? followed);
   if (left === null) return;
   sessionStorage.removeItem('left');
   const row = all('.locks a').find((each) => 'pathname' in each && each.pathname === left.path);

@@ -6,11 +6,15 @@
  */
 import { readLockouts, type Lockout } from '../../../features/lockouts/lockout.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../core/lock.ts';
-import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time/time.ts';
+import {
+  oneSecondIntervalFrom,
+  serverMs,
+  stampResolutionMs,
+  type Interval,
+} from '../../../core/time/time.ts';
 import { dualLockKindOf } from '../../../features/failover/dual-lock.ts';
 import { mayNotPatchMessage } from '../../../features/failover/blockers.ts';
 import { lastRenewalStamp } from '../../../core/time/stamps.ts';
-import { stampResolutionMs } from '../../../core/time/time.ts';
 import { forecastFailover, type FailoverForecast } from '../../../features/failover/outlook.ts';
 import {
   protectionOf,
@@ -20,8 +24,8 @@ import {
 import { theftMethodsFor, type TheftTarget } from '../../../features/protection/thefts.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
 import { defaultDeadHolder } from '../../../policy/policy.ts';
-import { isReleaseDenied } from '../policies.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
+import { isReleaseDenied } from '../snapshot/loaded-policies.ts';
 
 /** Gathers what the protection of one lock depends on: its state, its holder and the time. */
 export function theftTargetIn(
@@ -29,12 +33,14 @@ export function theftTargetIn(
   lock: LockRef,
 ): TheftTarget & { readonly now: Interval } {
   const key = describeLock(lock);
+  const process = context.holderDetails?.get(key)?.process ?? 'running';
   return {
     lock,
     memory: locks.memoryOf(lock),
     now: locks.serverTimeAt(seenAt[lock.kind]) ?? oneSecondIntervalFrom(serverMs(objects.nowMs)),
     holder: context.accounts.get(key) ?? null,
-    holderProcess: context.holderDetails?.get(key)?.process ?? 'running',
+    // `protectionIn` finds out whether a pod that was not read matters.
+    holderProcess: process === 'unread' ? 'running' : process,
   };
 }
 
@@ -50,28 +56,29 @@ export function isEnforcementKnown({
 
 /** How well a lock is protected against theft. Null if that is not known. */
 export function protectionIn(snapshot: ClusterSnapshot, lock: LockRef): Protection | null {
-  const { durationless, policies, hasFacts } = snapshot.context;
+  const { durationless, policies, hasFacts, holderDetails } = snapshot.context;
   const target = theftTargetIn(snapshot, lock);
   const isDurationless = durationless.has(describeLock(lock));
   // The webhook is never called for a ConfigMap or Endpoints object without a leader annotation.
-  if (
-    target.memory.stored?.state.reading.kind === 'none' ||
-    (isDurationless && hasRecordInAnnotation(lock.kind))
-  )
-    return {
-      state: 'Nothing',
-      gaps: [{ cause: isDurationless ? 'Untimed' : 'NoRecord', ways: theftMethodsFor(lock), subjects: [] }],
-    };
-  if (policies.store.excludesKind(lock))
-    return { state: 'Nothing', gaps: [{ cause: 'KindExcluded', ways: theftMethodsFor(lock), subjects: [] }] };
+  const hasNoRecord = target.memory.stored?.state.reading.kind === 'none';
+  const unprotected = (cause: 'Untimed' | 'NoRecord' | 'KindExcluded'): Protection => ({
+    state: 'Nothing',
+    gaps: [{ cause, ways: theftMethodsFor(lock), subjects: [] }],
+  });
+  if (isDurationless && (hasNoRecord || hasRecordInAnnotation(lock.kind))) return unprotected('Untimed');
+  if (hasNoRecord) return unprotected('NoRecord');
+  if (policies.store.excludesKind(lock)) return unprotected('KindExcluded');
   if (!isEnforcementKnown(snapshot)) return null;
-  const protection = protectionOf(
-    snapshot.own.installation,
-    target,
-    policies.store.effectiveFor(lock)?.settings ?? null,
-  );
+  const { installation } = snapshot.own;
+  const settings = policies.store.effectiveFor(lock)?.settings ?? null;
+  const protection = protectionOf(installation, target, settings);
   if (isDurationless) return durationlessProtectionOf(lock, protection);
+  if (holderDetails?.get(describeLock(lock))?.process === 'unread') {
+    const withoutPod = protectionOf(installation, { ...target, holderProcess: 'unknown' }, settings);
+    if (withoutPod.state !== protection.state) return null;
+  }
   if (hasFacts || protection.gaps.length === 0) return protection;
+  // Without the replicas' shared facts, the holder may be unknown only to this command, so that gap proves nothing.
   const gaps = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
   return gaps.length === 0 ? null : { ...protection, gaps };
 }
@@ -98,9 +105,11 @@ export function failoverIn(snapshot: ClusterSnapshot, lock: LockRef): FailoverFo
   const state = stateOf(lock);
   if (state === null || context.policies.errors.length > 0) return null;
   const effective = context.policies.store.effectiveFor(lock);
-  const obstacle = releasesEarly(effective) ? releaseObstacleIn(snapshot, lock.namespace) : null;
+  const release = releasesEarly(effective) ? earlyReleaseIn(snapshot, lock.namespace) : { obstacle: null };
+  if (release === 'unknown') return null;
+  const { obstacle } = release;
   const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
-  if (obstacle === undefined || (needsFacts && !context.hasFacts)) return null;
+  if (needsFacts && !context.hasFacts) return null;
   // If the holder is alive, the gap until its next renewal is at least the age of its last one.
   const ageMs = snapshot.objects.nowMs - (lastRenewalStamp(state) ?? Infinity) - stampResolutionMs;
   return forecastFailover({
@@ -115,17 +124,20 @@ export function failoverIn(snapshot: ClusterSnapshot, lock: LockRef): FailoverFo
   });
 }
 
-/** Why a dead holder's lock would not be released early. Null if it would, undefined if not known. */
-function releaseObstacleIn(
+/** Whether a dead holder's lock would be released early. The `obstacle` says why not, and is null if it would. */
+function earlyReleaseIn(
   { own, objects, context }: ClusterSnapshot,
   namespace: string,
-): string | null | undefined {
-  if (own.state === 'Suspended') return 'lockwarden is suspended';
-  if (objects.configuration.kind === 'missing') return 'lockwarden is not installed, or is turned off';
-  if (own.doubt !== null || own.state === 'Elsewhere') return undefined;
-  if (own.state === 'Down') return 'lockwarden does not answer';
-  const stop = context.releaseStops.get(namespace);
-  return stop ?? (isReleaseDenied(context.policies, namespace) ? mayNotPatchMessage(namespace) : stop);
+): { readonly obstacle: string | null } | 'unknown' {
+  if (own.state === 'Suspended') return { obstacle: 'lockwarden is suspended' };
+  if (objects.configuration.kind === 'missing')
+    return { obstacle: 'lockwarden is not installed, or is turned off' };
+  if (own.doubt !== null || own.state === 'Elsewhere') return 'unknown';
+  if (own.state === 'Down') return { obstacle: 'lockwarden does not answer' };
+  const stop = context.releaseStops.get(namespace) ?? null;
+  if (stop !== null) return { obstacle: stop };
+  if (isReleaseDenied(context.policies, namespace)) return { obstacle: mayNotPatchMessage(namespace) };
+  return context.releaseStops.has(namespace) ? { obstacle: null } : 'unknown';
 }
 
 /** The candidates that replicas keep rejecting. Their reports count only while lockwarden can reject anybody. */

@@ -1,7 +1,11 @@
 /** Finds and explains the problems and anomalies of one lock, for the lock's row in `lockwarden locks`. Pure. */
 import { flappingSentence, isFlapping } from '../../../core/memory/flapping.ts';
 import { releasedLeaseDurationMs, type LockRecord, type LockRef } from '../../../core/lock.ts';
-import { deadHolderReportsOf, type DurationlessLock } from '../../../core/locks/durationless-holders.ts';
+import {
+  deadHolderReportsOf,
+  type DurationlessLock,
+  type HolderPod,
+} from '../../../core/locks/durationless-holders.ts';
 import { formatSeconds } from '../../../core/message.ts';
 import { isNeighbourLock, isOwnLock, neighbourLockAdvice } from '../../../core/names/neighbours.ts';
 import {
@@ -13,8 +17,9 @@ import {
 import { formatTimeSpan } from '../../../core/time/span.ts';
 import type { MonotonicMs } from '../../../core/time/time.ts';
 import type { LockDisplayState } from '../../../webhook/judge/lock-view.ts';
-import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
-import { mayBeElection } from '../../../features/history/election.ts';
+import { mayBeElectionLock } from '../../../diagnosis/evidence/elections.ts';
+import { mayBeElection } from '../../../history/election.ts';
+import { formatStep, inlineStep } from '../../../text/print/advice.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { camelExplanation } from '../../locks/exception.ts';
@@ -29,8 +34,8 @@ import {
   unreadableLockWarning,
   untimedWarning,
 } from '../../locks/remarks.ts';
-import type { HolderPod, PodIndex } from '../pods/pod-index.ts';
-import type { LockDiagnosis } from '../snapshot.ts';
+import type { PodIndex } from '../snapshot/pods/pod-index.ts';
+import type { LockDiagnosis } from '../snapshot/snapshot.ts';
 import { objectNameLengthMax } from '../../../core/names/object-name.ts';
 
 interface FindingInputs {
@@ -48,7 +53,7 @@ interface FindingInputs {
   readonly ownNamespace: string;
   readonly durationless: DurationlessLock | null;
   /** The YAML of the policy for a program that takes over early by design, as Apache Camel does. */
-  readonly policy: string | null;
+  readonly camelPolicy: string | null;
   /** The YAML to suggest for a shared identity. */
   readonly onePodPolicy: () => string | null;
   readonly diagnosed?: LockDiagnosis | undefined;
@@ -66,22 +71,21 @@ const handoverMaxMs = 60_000;
  * The advice for an abandoned lock. A pod that fails to acquire a lock leaves no trace in it, so only its log can tell an outage from a
  * leftover.
  */
-const unlessWanted =
-  'The lock may be deleted, unless a pod fails to take it: `lockwarden diagnose` reads the logs';
+const adviceToDelete = (): string =>
+  `The lock may be deleted, unless a pod fails to take it: ${inlineStep`lockwarden diagnose`} reads the logs`;
 /** The advice under `staleRenewTime: Deny`. A replica reports the rejection of a candidate only after some seconds. */
-const unlessStale =
-  'Or a policy rejects its candidates because their clocks are behind, and then deleting the lock does not help: `lockwarden diagnose` reads the logs';
+const adviceOnStaleTimes = (): string =>
+  `Or a policy rejects its candidates because their clocks are behind, and then deleting the lock does not help: ${inlineStep`lockwarden diagnose`} reads the logs`;
 
 export function rowFindingsOf(inputs: FindingInputs): readonly LockFinding[] {
-  const { view, history, settings, whyUnchecked, durationless, policy, abandoned } = inputs;
+  const { view, history, settings, whyUnchecked, durationless, camelPolicy, abandoned } = inputs;
   const unguarded = whyUnchecked && `it is not checked: ${whyUnchecked}`;
   if (electsNobody(inputs)) return findingsOf({ unguarded });
   // The other checks are about a running election. The watch may have delivered a new holder since the diagnosis.
-  if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
-    return findingsOf({
-      abandoned: `${printable(abandoned)}. ${settings !== null && deniesStaleTimes(settings) ? unlessStale : unlessWanted}`,
-      unguarded,
-    });
+  if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free')) {
+    const advice = settings !== null && deniesStaleTimes(settings) ? adviceOnStaleTimes() : adviceToDelete();
+    return findingsOf({ abandoned: `${printable(abandoned)}. ${advice}`, unguarded });
+  }
   const held = history.record?.holder == null ? null : history.record;
   // A release sets the lease to one second, and some clients leave their identity in the lock. That says nothing about their leases.
   const mayBeReleased = view.lease === 'expired' && held?.leaseDurationMs === releasedLeaseDurationMs;
@@ -91,7 +95,7 @@ export function rowFindingsOf(inputs: FindingInputs): readonly LockFinding[] {
     expired: expired(inputs),
     'no-candidate': noCandidate(inputs),
     'pod-gone': durationless === null ? podGone(inputs) : holdersGone(durationless),
-    'needs-policy': policy && `${camelExplanation}, and lockwarden rejects that while the lease is live`,
+    'needs-policy': camelPolicy && `${camelExplanation}, and lockwarden rejects that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? crashedAfterRelease(inputs),
     flapping: flapping(inputs),
     // The renew times of lockwarden's own Leases can look too old with a correct clock. The heartbeat's is that of the last proof, and a
@@ -122,8 +126,8 @@ function electsNobody({ view, history: { record }, settings, ownNamespace }: Fin
 }
 
 /**
- * Whether an expired Lease seems to be a timer, and no election. A diagnosed incident speaks for an election: a replica has seen renewals,
- * or the holder has failed.
+ * Whether an expired Lease seems to be a timer, which is meant to expire, and no election. A diagnosed incident speaks for an election: a
+ * replica has seen renewals, or the holder has failed.
  */
 function isExpiredTimer({ view, history: { term }, pod, diagnosed, ownNamespace }: FindingInputs): boolean {
   if (view.lease !== 'expired' || term === null || isOwnLock(view, ownNamespace)) return false;
@@ -134,12 +138,14 @@ function isExpiredTimer({ view, history: { term }, pod, diagnosed, ownNamespace 
 const onePodInForce =
   'The policy that leaves one leader is in force. This report ends within a minute after it has taken effect';
 
-function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: FindingInputs): LockFinding {
+/** Adds the YAML of the policy that would solve a finding, or says that this policy is in force already. */
+function withPolicy(finding: LockFinding, inputs: FindingInputs): LockFinding {
   const { code, message } = finding;
-  if (code === 'shared-identity' && settings?.onePodPerIdentity === true)
+  if (code !== 'needs-policy' && code !== 'shared-identity') return finding;
+  if (code === 'shared-identity' && inputs.settings?.onePodPerIdentity === true)
     return { ...finding, message: `${message}. ${onePodInForce}` };
-  const cure = code === 'needs-policy' ? policy : code === 'shared-identity' ? onePodPolicy() : null;
-  return cure == null ? finding : { ...finding, policy: cure };
+  const policy = code === 'needs-policy' ? inputs.camelPolicy : inputs.onePodPolicy();
+  return policy === null ? finding : { ...finding, policy };
 }
 
 /** The findings of a ConfigMap lock without a leader annotation. */
@@ -148,7 +154,7 @@ export function durationlessFindingsOf(durationless: DurationlessLock): readonly
 }
 
 function holdersGone(durationless: DurationlessLock): string | null {
-  const all = deadHolderReportsOf(durationless);
+  const all = deadHolderReportsOf(durationless, formatStep);
   const remedies = new Set(all.map(({ remedy }) => remedy));
   return all.length === 0
     ? null
@@ -161,21 +167,21 @@ function expired({ view, diagnosed }: FindingInputs): string | null {
   const overMs = renewedAgoMs.min - leaseDurationMs;
   if (overMs < candidateRetryMs) return null;
   const cause = diagnosed?.open.find(({ cause }) => cause !== 'Unknown' && cause !== 'NoCandidate')?.cause;
-  const why = cause === undefined ? '' : ` (${cause}: see \`lockwarden diagnose\`)`;
+  const why = cause === undefined ? '' : ` (${cause}: see ${inlineStep`lockwarden diagnose`})`;
   return `its lease of ${formatSeconds(leaseDurationMs)} expired ${formatTimeSpan(overMs)} ago, and nobody has taken it${why}`;
 }
 
 function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | null {
   const incident = diagnosed?.open.find(({ cause }) => cause === 'NoCandidate');
   if (incident === undefined || (lease !== 'free' && lease !== 'expired')) return null;
-  return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see \`lockwarden diagnose\``;
+  return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see ${inlineStep`lockwarden diagnose`}`;
 }
 
 /** Describes a free lock whose last holder has crashed. Many programs release their lock on the way out, even if they exit for an error. */
 function crashedAfterRelease({ view: { lease }, diagnosed }: FindingInputs): string | null {
   const incident = diagnosed?.open.find(({ cause }) => cause === 'Crashed' || cause === 'OutOfMemory');
   if (incident === undefined || lease !== 'free') return null;
-  return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, and the process in its last holder’s pod ${printable(incident.pod ?? '')} has ended (${incident.cause}: see \`lockwarden diagnose\`)`;
+  return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, and the process in its last holder’s pod ${printable(incident.pod ?? '')} has ended (${incident.cause}: see ${inlineStep`lockwarden diagnose`})`;
 }
 
 /**

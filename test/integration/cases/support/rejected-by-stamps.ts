@@ -88,7 +88,7 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
         await lock.rejects(() => client(cluster().b).take(lock, stepped), 'U15 PrematureTakeover');
       }
       // A replica only counts its second rejection of the same pod.
-      await lock.logged({ alsoViolated: ['RenewTimeSkewed'] }, { isRepeated: true });
+      await lock.logged({ alsoViolated: ['RenewTimeSkewed'] }, { retriesThrottled: true });
     });
   });
 

@@ -7,7 +7,7 @@ import {
   startControlPlane,
   type ControlPlane,
   type ControlPlaneOptions,
-} from '../../../../src/sandbox/control-plane.ts';
+} from '../../../support/audited-plane.ts';
 import type { Plural } from '../../../support/kube-client/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
 import { patience } from '../../../support/patience.ts';

@@ -142,11 +142,11 @@ export class TestLock implements Place {
   }
 
   /** The log has one rejection of this lock, with these fields. A repeated write has one from each replica that it reached. */
-  async logged(fields: Partial<RejectionRecord>, { isRepeated = false } = {}): Promise<void> {
+  async logged(fields: Partial<RejectionRecord>, { retriesThrottled = false } = {}): Promise<void> {
     await this.#ports.untilLogged();
     const lines = this.rejections();
     const replicas = new Set(lines.map(({ instance }) => instance));
-    const length = isRepeated ? Math.max(1, replicas.size) : 1;
+    const length = retriesThrottled ? Math.max(1, replicas.size) : 1;
     expect(lines).toMatchObject(Array.from({ length }, () => fields));
   }
 
@@ -223,6 +223,6 @@ function versionOf(object: JsonObject | null): string {
 }
 
 /** The API server may show the answer of the entry that fails closed, whose call has measured its own times. */
-function withoutSpans(message: string): string {
+export function withoutSpans(message: string): string {
   return message.replaceAll(/(last renewed|expires in) [^;]*/gu, '$1');
 }

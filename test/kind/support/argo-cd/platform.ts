@@ -15,6 +15,12 @@ export const syncing = { timeout: 400_000, interval: 1_000 };
 const parent = 'parent';
 const applicationsPath = `/apis/${argoApiVersion}/namespaces/${argoNamespace}/applications`;
 
+/** Fields of an Application's `source` and `syncPolicy` that differ from Argo CD's defaults. */
+interface SyncOptions {
+  readonly source?: JsonObject;
+  readonly syncPolicy?: JsonObject;
+}
+
 export class Platform {
   readonly #cluster: KindCluster;
   readonly #folder: string;
@@ -32,10 +38,22 @@ export class Platform {
   /** Creates the repository, the parent, and its child `policies`, which syncs the folder of that name with Argo CD's default options. */
   async create(): Promise<void> {
     await this.write('policies/.keep', '');
-    await this.write('applications/policies.yaml', JSON.stringify(this.#application('policies', 'policies')));
+    await this.#writePoliciesApplication({});
     await this.#git('init', '--initial-branch=main');
     await new Applier(this.#cluster.client).apply(this.#application(parent, 'applications'));
     await this.commit();
+  }
+
+  /** Changes the options of the application `policies`, and waits until it has synced with them. */
+  async configurePolicies(options: SyncOptions): Promise<void> {
+    await this.#writePoliciesApplication(options);
+    await this.commit();
+    await this.untilHealthy('policies');
+  }
+
+  async #writePoliciesApplication(options: SyncOptions): Promise<void> {
+    const application = this.#application('policies', 'policies', options);
+    await this.write('applications/policies.yaml', JSON.stringify(application));
   }
 
   async write(path: string, text: string): Promise<void> {
@@ -79,18 +97,18 @@ export class Platform {
   /** Syncs an application, as the button in Argo CD does, and waits for the end. */
   async sync(name: string): Promise<void> {
     const syncOptions = listAt(await this.application(name), 'spec', 'syncPolicy', 'syncOptions');
-    const patch = JSON.stringify({ operation: { sync: { prune: true, syncOptions } } });
-    await this.#cluster.kubectl(
-      '-n',
-      argoNamespace,
-      'patch',
-      'application',
-      name,
-      '--type=merge',
-      '-p',
-      patch,
-    );
+    await this.#patch(name, { operation: { sync: { prune: true, syncOptions } } });
     await this.untilHealthy(name);
+  }
+
+  /** Ends a sync that is being retried, as `argocd app terminate-op` does. */
+  async terminate(name: string): Promise<void> {
+    await this.#patch(name, { status: { operationState: { phase: 'Terminating' } } });
+  }
+
+  async #patch(name: string, patch: JsonObject): Promise<void> {
+    const change = ['--type=merge', '-p', JSON.stringify(patch)];
+    await this.#cluster.kubectl('-n', argoNamespace, 'patch', 'application', name, ...change);
   }
 
   application(name: string): Promise<JsonObject> {
@@ -110,16 +128,16 @@ export class Platform {
     }, syncing);
   }
 
-  #application(name: string, path: string): JsonObject {
+  #application(name: string, path: string, { source, syncPolicy }: SyncOptions = {}): JsonObject {
     return {
       apiVersion: argoApiVersion,
       kind: 'Application',
       metadata: { name, namespace: argoNamespace },
       spec: {
         project: 'default',
-        source: { repoURL: this.url, targetRevision: 'main', path },
+        source: { repoURL: this.url, targetRevision: 'main', path, ...source },
         destination: { server: 'https://kubernetes.default.svc', namespace: argoNamespace },
-        syncPolicy: { automated: { prune: true, selfHeal: true, allowEmpty: true } },
+        syncPolicy: { automated: { prune: true, selfHeal: true, allowEmpty: true }, ...syncPolicy },
       },
     };
   }

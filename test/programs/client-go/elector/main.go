@@ -7,7 +7,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+	"uuid"
 
 	"github.com/go-logr/logr"
 	"k8s.io/client-go/kubernetes"
@@ -90,9 +90,7 @@ func parse(args []string) (options, error) {
 		return o, errors.New("--name and --identity are required")
 	}
 	if o.unique {
-		id := make([]byte, 16)
-		_, _ = rand.Read(id)
-		o.identity = fmt.Sprintf("%s_%x-%x-%x-%x-%x", o.identity, id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+		o.identity += "_" + uuid.NewV4().String()
 	}
 	return o, nil
 }

@@ -5,32 +5,29 @@ import io.fabric8.kubernetes.client.extended.leaderelection.LeaderElectionConfig
 import io.fabric8.kubernetes.client.extended.leaderelection.resourcelock.ConfigMapLock;
 import io.fabric8.kubernetes.client.extended.leaderelection.resourcelock.LeaseLock;
 import io.fabric8.kubernetes.client.extended.leaderelection.resourcelock.Lock;
-import java.io.File;
+
+Lock lockOf(Flags flags) {
+  String namespace = flags.text("namespace"), name = flags.text("name"), identity = flags.text("identity");
+  return switch (flags.text("lock-type")) {
+    case "leases" -> new LeaseLock(namespace, name, identity);
+    case "configmaps" -> new ConfigMapLock(namespace, name, identity);
+    default -> throw new IllegalArgumentException("unknown --lock-type");
+  };
+}
 
 /** A candidate on fabric8's elector. It exits when it loses the lock. */
-public class Candidate {
-  static Lock lockOf(Flags flags) {
-    String namespace = flags.text("namespace"), name = flags.text("name"), identity = flags.text("identity");
-    return switch (flags.text("lock-type")) {
-      case "leases" -> new LeaseLock(namespace, name, identity);
-      case "configmaps" -> new ConfigMapLock(namespace, name, identity);
-      default -> throw new IllegalArgumentException("unknown --lock-type");
-    };
-  }
-
-  public static void main(String[] args) {
-    var flags = new Flags(args);
-    var events = new Events(flags.text("identity"));
-    var config = Config.fromKubeconfig(new File(flags.text("kubeconfig")));
-    var election = new LeaderElectionConfigBuilder()
-        .withName(flags.text("name"))
-        .withLock(lockOf(flags))
-        .withLeaseDuration(flags.duration("lease-duration"))
-        .withRenewDeadline(flags.duration("renew-deadline"))
-        .withRetryPeriod(flags.duration("retry-period"))
-        .withLeaderCallbacks(new LeaderCallbacks(events::startedLeading, events::stoppedLeading, events::newLeader))
-        .build();
-    new KubernetesClientBuilder().withConfig(config).build().leaderElector().withConfig(election).build().run();
-    System.exit(1);
-  }
+void main(String[] args) {
+  var flags = new Flags(args);
+  var events = new Events(flags.text("identity"));
+  var config = Config.fromKubeconfig(new File(flags.text("kubeconfig")));
+  var election = new LeaderElectionConfigBuilder()
+      .withName(flags.text("name"))
+      .withLock(lockOf(flags))
+      .withLeaseDuration(flags.duration("lease-duration"))
+      .withRenewDeadline(flags.duration("renew-deadline"))
+      .withRetryPeriod(flags.duration("retry-period"))
+      .withLeaderCallbacks(new LeaderCallbacks(events::startedLeading, events::stoppedLeading, events::newLeader))
+      .build();
+  new KubernetesClientBuilder().withConfig(config).build().leaderElector().withConfig(election).build().run();
+  System.exit(1);
 }

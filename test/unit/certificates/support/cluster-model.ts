@@ -37,7 +37,7 @@ export const quick: CertificateLifetimes = {
   leafValidityMs: 60 * second,
   publishDwellMs: 4 * second,
   retireAfterMs: 12 * second,
-  breakGlassMs: 10 * second,
+  selfIssueBeforeMs: 10 * second,
 };
 
 /** What happens next. Times in milliseconds. */
@@ -264,14 +264,22 @@ export class ClusterModel {
     const bundles = this.#versions.at(-1)?.bundles ?? [];
     const text = JSON.stringify(bundles);
     if (this.#seen?.bundles !== text) this.#seen = { bundles: text, sinceMs: nowMs };
+    const authority = parseCaSecret(this.#secret?.data ?? {}, nowMs);
+    const storedLeaf = authority.kind === 'state' ? authority.state.leaf?.certificate.fingerprint : undefined;
+    // A replica with the stored leaf needs no CA besides those in the Secret. What one that lags needs is not known.
+    const reportOf = (name: string, servesLeaf: string | null) => ({
+      name,
+      servesLeaf,
+      ...(servesLeaf === storedLeaf && { needs: [] }),
+    });
     return {
       nowMs,
-      authority: parseCaSecret(this.#secret?.data ?? {}, nowMs),
+      authority,
       bundles,
       bundleSinceMs: this.#seen.sinceMs,
       replicas: this.#replicas
         .filter(({ downUntilMs }) => downUntilMs <= nowMs)
-        .map(({ name, served }) => ({ name, servesLeaf: served?.certificate.fingerprint ?? null })),
+        .map(({ name, served }) => reportOf(name, served?.certificate.fingerprint ?? null)),
       hosts,
       lifetimes: quick,
       request: this.#request,

@@ -44,8 +44,12 @@ export const offer = (state: CaSecretState, nowMs = t0): CertificateOffer =>
 
 /** Replicas `a`, `b` and `c` that serve the leaves of these states. */
 export function serving(...states: (CaSecretState | null)[]): Pick<RotationPlanInput, 'replicas'> {
-  const leaves = states.map((state) => state?.leaf?.certificate.fingerprint ?? null);
-  return { replicas: leaves.map((servesLeaf, index) => ({ name: 'abc'.charAt(index), servesLeaf })) };
+  const replicas = states.map((state, index) => ({
+    name: 'abc'.charAt(index),
+    servesLeaf: state?.leaf?.certificate.fingerprint ?? null,
+    ...(state?.current && { needs: [state.current.certificate.fingerprint] }),
+  }));
+  return { replicas };
 }
 
 export function configuration(...bundles: readonly string[]): JsonObject {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { caBundleOfState } from '../../../../src/certificates/authority-state.ts';
 import { generateNamedKeyPair, signCertificate } from '../../../../src/certificates/authority.ts';
-import type { CertObjects } from '../../../../src/inspect/cluster/installation.ts';
+import type { CertObjects } from '../../../../src/inspect/cluster/reading/installation.ts';
 import { day, hosts, second, t0 } from '../../certificates/support/rotation.ts';
 import {
   configurationOf,

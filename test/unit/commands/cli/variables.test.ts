@@ -15,6 +15,8 @@ it.each([
   ['serve --tls-dir=a', 'TLS_SECRET', 'b', 'give either --tls-dir or LOCKWARDEN_TLS_SECRET'],
   ['status', 'NAMESPACE', 'A', 'LOCKWARDEN_NAMESPACE does not take `A`'],
   ['locks', 'NAMESPACE', 'A', 'LOCKWARDEN_NAMESPACE does not take `A`'],
+  ['review --cluster -n B', 'NAMESPACE', 'guards', '--namespace does not take `B`'],
+  ['start --once', 'KUBECONFIG', 'a', 'leave out LOCKWARDEN_KUBECONFIG'],
 ])('`%s` with LOCKWARDEN_%s=%s names the source of the wrong value', async (line, name, value, message) => {
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   vi.stubEnv('LOCKWARDEN_KUBECONFIG', 'nowhere');

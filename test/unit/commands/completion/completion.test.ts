@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { completeCommandLine } from '../../../../src/commands/completion/completion.ts';
 import { buildCommandTree } from '../../../../src/commands/program.ts';
@@ -116,11 +116,11 @@ describe('completion', () => {
   it('treats no words as one empty word', () =>
     expect(completeCommandLine(program, [])).toBe(completeCommandLine(program, [''])));
 
-  it('keeps its format for any input', () => {
+  it('keeps its format for any input', async () => {
     const known = 'lint review show help serve -- - --output --stand-in -Aw '.split(' ');
     const lines = fc.array(fc.oneof(fc.constantFrom(...known), fc.string()));
     const format = /^(?:[^\s:]+(?:\t[^\t\n]+)?\n)*:[04]\n$/;
-    fc.assert(fc.property(lines, (words) => format.test(completeCommandLine(program, words))));
+    await fc.assert(fc.property(lines, (words) => format.test(completeCommandLine(program, words))));
   });
 
   it('offer files for each value of a flag that takes several, and then flags again', () => {

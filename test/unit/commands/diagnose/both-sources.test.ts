@@ -1,7 +1,7 @@
 /** `diagnose` with an audit log and the logs of the programs, which show the same events. */
 import { expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
-import { timeAt } from '../../features/diagnosis/objects.ts';
+import { timeAt } from '../../diagnosis/objects.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { a, b, c, Scene } from './support/scene.ts';

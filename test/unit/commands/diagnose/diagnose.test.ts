@@ -3,10 +3,9 @@ import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/comman
 import { separateLockArgument } from '../../../../src/commands/diagnose/flags.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runReplayCommand } from '../../../../src/commands/replay/replay.ts';
-import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { runReviewTimelineCommand } from '../../../../src/commands/review/timeline.ts';
-import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
-import type { LockLossIncident } from '../../../../src/features/diagnosis/incident.ts';
+import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
 import {
   leaseObject,
   nodeLease,
@@ -14,12 +13,13 @@ import {
   timeAt,
   type LeaseState,
   type PodState,
-} from '../../features/diagnosis/objects.ts';
+} from '../../diagnosis/objects.ts';
 import { orders, t0 } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { at, bypassLine } from '../../../support/inspect/log-lines.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
+import { processIo } from '../../../../src/commands/cli/io.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => (cluster = started));
@@ -107,6 +107,17 @@ describe('lockwarden diagnose without lockwarden', () => {
     );
   });
 
+  it('starts at the given time by the cluster’s clock, although the user’s is a day ahead', async () => {
+    setUp({ ...healthy, transitions: 1 }, oom);
+    const since = new Date(t0 - 60_000).toISOString();
+    const options = { log: [], auditLog: [], allNamespaces: false, lockwardenNamespace, kubeconfig, since };
+    const { text } = await resultOf((io) => {
+      const clock = { ...io.clock, wallMs: () => t0 + 86_400_000 };
+      return runDiagnoseCommand({ ...options, output: 'json' }, { ...io, clock });
+    });
+    expect(JSON.parse(text)).toMatchObject({ since: since.replace('.000', ''), incidents: [] });
+  });
+
   it('does not deny a lock of a kind that it could not list', async () => {
     setUp(healthy, {});
     cluster.forbidden.add('/apis/coordination.k8s.io/v1/namespaces/team/leases');
@@ -178,12 +189,11 @@ describe('an incident that replicas have recorded', () => {
       namespace: 'team',
       files: [fileOf(line)],
       cluster: false,
-      previous: false,
     };
     const { text } = await resultOf(({ stdout }) =>
       runReviewTimelineCommand(
         { ...options, lockwardenNamespace, output: 'json' },
-        { ...processReviewIo(), stdout },
+        { ...processIo(), stdout },
       ),
     );
     expect(JSON.parse(text)).toMatchObject({

@@ -1,9 +1,9 @@
 /** The incidents that `diagnose` finds in an audit log, and the locks that a question covers. */
 import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
-import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
-import type { LockLossIncident } from '../../../../src/features/diagnosis/incident.ts';
-import { timeAt } from '../../features/diagnosis/objects.ts';
+import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
+import { timeAt } from '../../diagnosis/objects.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { a, b, c, Scene } from './support/scene.ts';

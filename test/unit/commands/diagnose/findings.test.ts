@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
 import type { LockProblem } from '../../../../src/inspect/locks/finding-codes.ts';
-import { podObject } from '../../features/diagnosis/objects.ts';
+import { podObject } from '../../diagnosis/objects.ts';
 import { a, Scene } from './support/scene.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';

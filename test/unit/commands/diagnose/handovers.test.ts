@@ -1,8 +1,8 @@
 /** Ends of terms that a third party brings about: lockwarden, a person, or the API server in a coordinated election. */
 import { expect, it } from 'vitest';
 import { runDiagnoseCommand } from '../../../../src/commands/diagnose/diagnose.ts';
-import type { LockLossIncident } from '../../../../src/features/diagnosis/incident.ts';
-import { timeAt } from '../../features/diagnosis/objects.ts';
+import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
+import { timeAt } from '../../diagnosis/objects.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { a, b, c, Scene } from './support/scene.ts';

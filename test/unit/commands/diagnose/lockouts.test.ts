@@ -1,8 +1,8 @@
 /** What `diagnose` reads in a replica's log while lockwarden goes on rejecting a lock's candidate. */
 import { expect, it } from 'vitest';
 import { runDiagnoseCommand } from '../../../../src/commands/diagnose/diagnose.ts';
-import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
-import { leaderLostLogMessage } from '../../../../src/features/diagnosis/incident-record.ts';
+import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { leaderLostLogMessage } from '../../../../src/diagnosis/incidents/incident-record.ts';
 import { at, rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';

@@ -25,7 +25,7 @@ spec:
   writes: [{ resources: [configmaps] }]
 `;
 
-async function run(standardInput: string, output = 'yaml'): Promise<string> {
+async function run(standardInput: string, output: 'yaml' | 'json' = 'yaml'): Promise<string> {
   const io = testIo({ input: standardInput });
   expect(await runFenceCommand({ files: ['-'], output }, io)).toBe(0);
   return io.text;

@@ -61,9 +61,7 @@ describe('fence prove', () => {
   it('exits with 0 if the holder may write and the others may not', async () => {
     reject([standby]);
     expect(await prove()).toBe(0);
-    expect(io.text).toMatch(new RegExp(`${leader} +yes +passes +yes\\n`));
-    expect(io.text).toMatch(new RegExp(`${standby} +no +rejected +yes\\n`));
-    expect(io.text).not.toContain('migrate');
+    expect(io.text).toContain('1 of the leader passed, and 1 of another pod was rejected.');
   });
 
   it.each([[[]], [[leader]], [[leader, standby]]])('exits with 3 if %j are rejected', async (rejected) => {
@@ -131,13 +129,15 @@ describe('fence prove', () => {
     await expect(transcripts.join('\n')).toMatchFileSnapshot('../snapshots/fence-prove.txt');
   });
 
-  it('advises the verb `impersonate` if the API server names one of constrained impersonation', async () => {
+  it('names the verb `impersonate` if the API server names one of constrained impersonation', async () => {
     const message =
       'User "eve" cannot impersonate-on:serviceaccount:patch resource "configmaps" in API group "" in the namespace "shop"';
     cluster.answer = ({ method }) =>
       method === 'PATCH' ? { status: 403, body: failure(403, 'Forbidden', message) } : null;
     expect(await prove()).toBe(3);
-    expect(io.text).toContain('namespace `team`; grant it the verb `impersonate` on `serviceaccounts`');
+    expect(io.text).toContain(
+      'may not impersonate serviceaccounts in the namespace `team`; ask an administrator',
+    );
   });
 
   it('blames a proxy that drops the impersonation, and not the fence', async () => {
@@ -162,7 +162,7 @@ describe('fence prove', () => {
   });
 
   it.each([
-    [true, /is proven\.\n.*secrets +\S+ +no +rejected.*Next: nothing/s],
+    [true, /is proven\.\n.* 2 of other pods were rejected.*Next: nothing/s],
     [false, /is only partly proven:\n {2}not tried.*: secrets\n.*Next: check/s],
   ])('tries to create a resource that has no object; an empty one is valid: %s', async (isValid, text) => {
     const resources = ['configmaps', 'secrets'];

@@ -3,13 +3,14 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { runFenceSuggestCommand } from '../../../../src/commands/fence/suggest.ts';
 import { listAt } from '../../../../src/core/locks/json.ts';
-import { lintFences } from '../../../../src/features/fences/lint.ts';
+import { lintFenceManifests } from '../../../../src/features/fences/lint.ts';
 import { failure, kubeconfigText } from '../../../support/kube-client/fake-api-server.ts';
 import { startCluster, type Cluster } from '../../features/fences/support/cluster.ts';
-import { timeAt } from '../../features/diagnosis/objects.ts';
+import { timeAt } from '../../diagnosis/objects.ts';
 import { a, b, c, Scene } from '../diagnose/support/scene.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
+import { manifestsIn } from '../../../../src/text/input/manifests.ts';
 
 const { fileOf } = temporaryFiles();
 let cluster: Cluster;
@@ -42,7 +43,10 @@ async function suggest(scene?: Scene): Promise<{ writes: readonly unknown[]; not
   const kubeconfig = fileOf(kubeconfigText(cluster.server.url, 'team'));
   const options = { lock: 'lease/app', kubeconfig, ...(scene && { auditLog: fileOf(scene.log) }) };
   const { text, errors } = await resultOf((io) => runFenceSuggestCommand(options, io));
-  expect(lintFences([{ name: 'fence.yaml', text }])).toEqual({ fences: 1, findings: [] });
+  expect(lintFenceManifests(manifestsIn([{ name: 'fence.yaml', text }]))).toEqual({
+    fences: 1,
+    findings: [],
+  });
   expect(parse(text)).toMatchObject({ spec: { candidates: { serviceAccount: 'app' }, enforcement: 'Warn' } });
   return { writes: listAt(parse(text), 'spec', 'writes'), notes: errors };
 }
@@ -197,12 +201,12 @@ describe('without an audit log', () => {
   it.each([
     'impersonate resource "serviceaccounts" in API group "" in the namespace "team"',
     'impersonate-on:serviceaccount:create resource "selfsubjectrulesreviews" in API group "authorization.k8s.io"',
-  ])('names the permission to grant to a user who cannot %s', async (rejection) => {
+  ])('names the missing permission of a user who cannot %s', async (rejection) => {
     const message = `User "eve" cannot ${rejection}`;
     cluster.answer = ({ method }) =>
       method === 'POST' ? { status: 403, body: failure(403, 'Forbidden', message) } : null;
     await expect(suggest()).rejects.toThrow(
-      /`team`; grant it the verb `impersonate` on `serviceaccounts`.*With --audit-log/,
+      /may not impersonate serviceaccounts in the namespace `team`; ask an administrator.*With --audit-log/,
     );
   });
 });

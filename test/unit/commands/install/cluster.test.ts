@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { ownBindingLocation } from '../../../../src/inspect/cluster/own-namespace.ts';
+import { ownBindingLocation } from '../../../../src/inspect/cluster/reading/own-namespace.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { chooseNamespace } from '../../../../src/commands/install/namespace.ts';

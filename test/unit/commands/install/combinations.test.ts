@@ -1,5 +1,5 @@
 /** `install` with several flags, components, edits and rules at once. Each must count as it does alone. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { describeAddedPermissions } from '../../../../src/commands/install/added-permissions.ts';
 import { installRequestOf } from '../../../../src/commands/install/command.ts';
@@ -34,7 +34,7 @@ describe('flags', () => {
     }));
 
   it('change only what they name, over several runs', async () => {
-    const property = fc.asyncProperty(fc.array(flags, { minLength: 2, maxLength: 4 }), async (runs) => {
+    const property = fc.property(fc.array(flags, { minLength: 2, maxLength: 4 }), async (runs) => {
       const expected = new Set<string>();
       let components: readonly string[] = [];
       for (const given of runs) {
@@ -46,30 +46,30 @@ describe('flags', () => {
         ({ components } = componentsFor(request, { ...nothingInstalled, components }));
         expect(components).toEqual([...expected].sort());
         expect(request.pullSecret).toBe(given.pullSecret ?? null);
-        expect(await request.shipImage?.()).toBe(given.image);
+        expect(await request.resolveImage?.()).toBe(given.image);
       }
     });
     await fc.assert(property, { numRuns: cases(500) });
   });
 
-  it('keep an administrator’s enforcement label, unless one of them names the mode', () => {
+  it('keep an administrator’s enforcement label, unless one of them names the mode', async () => {
     const installed = { ...nothingInstalled, components: ['audit-only', 'ha'], enforcement: 'Warn' };
     const property = fc.property(flags, (given) => {
       const request = installRequestOf(given);
       const patches = keptLabelPatches(request, installed, componentsFor(request, installed).components);
       expect(patches).toMatchObject(given.auditOnly === undefined ? [{ value: 'Warn' }] : []);
     });
-    fc.assert(property, { numRuns: cases(500) });
+    await fc.assert(property, { numRuns: cases(500) });
   });
 
-  it('give a lost mode only by --audit-only or --no-audit-only', () => {
+  it('give a lost mode only by --audit-only or --no-audit-only', async () => {
     const installed = { ...nothingInstalled, lost: { ...nothingInstalled.lost, mode: true } };
     const property = fc.property(flags, (given) => {
       const check = expect(() => requireKnownMode(installRequestOf(given), installed, 'own'));
       if (given.auditOnly === undefined) check.toThrow('--no-audit-only');
       else check.not.toThrow();
     });
-    fc.assert(property, { numRuns: cases(500) });
+    await fc.assert(property, { numRuns: cases(500) });
   });
 });
 
@@ -79,9 +79,9 @@ it('a component that the cluster needs is added unless it was removed, in this r
   const client = memoryClient(({ reply }) => reply(200, { groups }));
   const target = { client, namespace: 'own', say: () => undefined };
   const source = { kind: 'program', image: null } as const;
-  const blank = { version: '', components: [], apiServerPorts: [], source, pullSecrets: [] };
+  const blank = { version: '', apiServerPorts: [], source, pullSecrets: [] };
   const removals = fc.shuffledSubarray([...needed, 'ha', 'audit-only']);
-  const property = fc.asyncProperty(removals, fc.subarray(needed), async (removed, earlier) => {
+  const property = fc.property(removals, fc.subarray(needed), async (removed, earlier) => {
     const installed = { ...nothingInstalled, record: { ...blank, declined: earlier } };
     const declined = needed.filter((name) => removed.includes(name) || earlier.includes(name));
     const components = ['fences', ...needed.filter((name) => !declined.includes(name))];
@@ -90,7 +90,7 @@ it('a component that the cluster needs is added unless it was removed, in this r
   await fc.assert(property, { numRuns: cases(500) });
 });
 
-it('each edit of the Deployment stays, and each new default comes, whatever else has changed', () => {
+it('each edit of the Deployment stays, and each new default comes, whatever else has changed', async () => {
   const keys = ['replicas', 'priority', 'pool', 'memory', 'cpu', 'first', 'second'] as const;
   type Values = Readonly<Record<(typeof keys)[number], number>>;
   const deploymentOf = (values: Values, flags: readonly string[]) => {
@@ -126,7 +126,7 @@ it('each edit of the Deployment stays, and each new default comes, whatever else
     expect(merged).toEqual(deploymentOf(expected, [...newFlags, ...ownFlags]));
     expect(edits).toHaveLength(edited.length + Math.min(1, ownFlags.length));
   });
-  fc.assert(property, { numRuns: cases(500) });
+  await fc.assert(property, { numRuns: cases(500) });
 });
 
 it('a permission is new unless one rule has both its verb and its resource', async () => {
@@ -148,7 +148,7 @@ it('a permission is new unless one rule has both its verb and its resource', asy
     subjects: [{ name }],
     roleRef: { kind: 'ClusterRole', name },
   };
-  const property = fc.asyncProperty(rules, rules, async (stored, wanted) => {
+  const property = fc.property(rules, rules, async (stored, wanted) => {
     const client = memoryClient(({ reply }) => reply(200, { rules: stored }));
     const role = { kind: 'ClusterRole', metadata: { name }, rules: wanted };
     const applied = [binding, role].map((object) => ({ object, place }));

@@ -13,8 +13,8 @@ import { processIo } from '../../../../src/commands/cli/io.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import { closedPorts } from '../../../../src/inspect/cluster/fit.ts';
-import { flowControlApi, readBudgetNote } from '../../../../src/inspect/cluster/read-fit.ts';
+import { closedPorts } from '../../../../src/inspect/cluster/checks/fit.ts';
+import { flowControlApi, readBudgetNote } from '../../../../src/inspect/cluster/reading/read-fit.ts';
 import type { Deployment, NetworkPolicy } from '../../../../src/kube-client/objects.ts';
 import { read } from '../../../project/style/tree.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
@@ -54,8 +54,12 @@ function targetWith(objects: Readonly<Record<string, object>>) {
 
 function afterRun(choices: Partial<InstallRecord>): Installed {
   const binding = { kind: 'ClusterRoleBinding', metadata: { name: 'lockwarden' }, subjects: [{ namespace }] };
-  const empty = { version: '1', components: [], declined: [], apiServerPorts: [], pullSecrets: [] };
-  const [stored] = withRecord([binding], { ...empty, source: { kind: 'program', image: null }, ...choices });
+  const empty = { version: '1', declined: [], apiServerPorts: [], pullSecrets: [] };
+  const [stored] = withRecord(
+    [binding],
+    { ...empty, source: { kind: 'program', image: null }, ...choices },
+    [],
+  );
   return { ...nothingInstalled, record: recordIn(stored, namespace) };
 }
 

@@ -1,7 +1,12 @@
-/** What `install` makes of an installation that has lost its namespace or its CRDs. */
+/** What `install` makes of an installation that has lost its namespace, its CRDs or the declaration of its components. */
 import { describe, expect, it } from 'vitest';
+import { installRequestOf } from '../../../../src/commands/install/command.ts';
 import { readInstalled } from '../../../../src/commands/install/installed.ts';
-import { describeLosses, lostPolicyComponents } from '../../../../src/commands/install/losses.ts';
+import {
+  describeLosses,
+  lostPolicyComponents,
+  requireKnownComponents,
+} from '../../../../src/commands/install/losses.ts';
 import { describeModeChange, requireKnownMode } from '../../../../src/commands/install/mode.ts';
 import type { InstallRequest } from '../../../../src/commands/install/plan.ts';
 import { pullSecretWarnings } from '../../../../src/commands/install/pull-secret.ts';
@@ -39,7 +44,7 @@ const intact = { ...crds, 'namespaces/own': applied() };
 describe('the mode', () => {
   async function check(objects: Objects, flags = {}, deleted: object | null = null) {
     const installed = await read(objects, deleted);
-    const request = { components: { added: [], removed: [], areKept: true, ...flags } };
+    const request = { components: { added: [], removed: [], keepsInstalled: true, ...flags } };
     requireKnownMode(request as unknown as InstallRequest, installed, 'own');
     return installed.components;
   }
@@ -57,7 +62,7 @@ describe('the mode', () => {
     expect(exitCodeOf(error)).toBe(2);
   });
 
-  it.each([{ added: ['audit-only'] }, { removed: ['audit-only'] }, { areKept: false }])(
+  it.each([{ added: ['audit-only'] }, { removed: ['audit-only'] }, { keepsInstalled: false }])(
     'can be given with %j, and the other components stay',
     async (flags) => expect(await check(recorded('audit-only', 'ha'), flags)).toEqual(['ha']),
   );
@@ -94,6 +99,61 @@ describe('the mode', () => {
   });
 });
 
+describe('the components', () => {
+  const running = { ...intact, 'deployments/lockwarden': {} };
+  const bindingWith = (annotations: object, namespace = 'own') => ({
+    'clusterrolebindings/lockwarden': { metadata: { annotations }, subjects: [{ namespace }] },
+  });
+  const declaration = {
+    'components.lockwarden.dev/fences': 'false',
+    'components.lockwarden.dev/monitoring': 'true',
+    'components.lockwarden.dev/of-a-later-version': 'true',
+  };
+
+  async function check(objects: Objects, flags = {}): Promise<readonly string[]> {
+    const request = installRequestOf({ namespace: 'own', ...flags });
+    const installed = await readInstalled(clientWith(objects), 'own', null, request.components.added);
+    requireKnownComponents(request, installed, 'own');
+    return installed.components;
+  }
+
+  it('are the declared ones, whatever an outdated record says', async () => {
+    const binding = bindingWith({ ...declaration, 'lockwarden.dev/install': '{"components":["fences"]}' });
+    expect(await check({ ...running, ...binding })).toEqual(['../monitoring']);
+  });
+
+  it('are the recorded ones if none are declared', async () =>
+    expect(await check({ ...running, ...recorded('ha', 'leases-only') })).toEqual(['ha', 'leases-only']));
+
+  it.each<[string, Objects]>([
+    ['nothing is declared or recorded', { ...running, ...unrecorded }],
+    ['the record is damaged', { ...running, ...bindingWith({ 'lockwarden.dev/install': '{"comp' }) }],
+    ['the ClusterRoleBinding is gone', running],
+    ['it belongs to another installation', { ...running, ...bindingWith(declaration, 'other') }],
+    ['the Deployment is gone too', { ...intact, ...unrecorded }],
+  ])('are asked for if %s', async (_, objects) => {
+    const error = await check(objects).catch((thrown: unknown) => thrown);
+    expect(String(error)).toMatch(/nothing was changed.* --component.* --remove-component /s);
+    expect(exitCodeOf(error)).toBe(2);
+  });
+
+  it.each([{ component: ['ha'] }, { component: ['leases-only'] }, { removeComponent: ['leases-only'] }])(
+    'are not given by %j, which may only mean a change',
+    (flags) => expect(check(running, flags)).rejects.toThrow('nothing was changed'),
+  );
+
+  it.each([
+    [[], ['leases-only', 'cert-manager']],
+    [['ha', 'leases-only'], ['cert-manager']],
+    [['cert-manager', 'leases-only'], []],
+  ])('are given as %j without %j', async (component, removeComponent) =>
+    expect(await check(running, { component, removeComponent })).toEqual(component),
+  );
+
+  it('are not asked for in a first installation', async () =>
+    expect(await check(intact, { component: ['ha'] })).toEqual([]));
+});
+
 describe('a run', () => {
   async function said(objects: Objects, kept?: readonly string[]): Promise<string> {
     const installed = await read(objects);
@@ -116,7 +176,7 @@ describe('a run', () => {
   it('adds no such component without a record, and says so', async () => {
     const objects = { ...unrecorded, 'namespaces/own': applied() };
     expect((await read(objects)).components).toEqual([]);
-    expect(await said(objects)).toContain('name the components add-ons and kube-system again');
+    expect(await said(objects)).toContain('the cluster has no CRD for');
   });
 
   it('names each component that it leaves out', async () => {
@@ -129,7 +189,7 @@ describe('a run', () => {
 
   it('says what went with the namespace', async () => {
     expect(await said({ ...recorded(), ...crds })).toMatch(/^Warning: .*do not come back[^\n]*$/);
-    expect(await said({ ...unrecorded, ...crds })).toContain('components and image are not known');
+    expect(await said({ ...unrecorded, ...crds })).toContain('the former image is not known');
     expect(await pullSecretWarnings(clientWith({ 'secrets/back': {} }), 'own', ['back', 'lost'])).toEqual([
       expect.stringContaining('`lost` is gone'),
     ]);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { untilDeletionsEnd, type Run } from '../../../../src/commands/install/waits.ts';
-import { kubeconfigOf, withKubeClient } from '../../../../src/inspect/cluster/connect.ts';
+import { kubeconfigOf, withKubeClient } from '../../../../src/inspect/cluster/reading/connect.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
 import { clusterPerTest } from '../../../support/inspect/cluster.ts';
 import { own, ownNamespace } from '../../../support/inspect/installed.ts';

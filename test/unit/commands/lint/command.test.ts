@@ -27,7 +27,11 @@ interface Ran {
   readonly text: string;
 }
 
-async function run(files: readonly string[], output = 'text', standardInput = ''): Promise<Ran> {
+async function run(
+  files: readonly string[],
+  output: 'text' | 'json' = 'text',
+  standardInput = '',
+): Promise<Ran> {
   const io = testIo({ input: standardInput });
   const exitCode = await runLintCommand({ files, output, lockwardenNamespace: 'lockwarden-system' }, io);
   return { exitCode, text: io.text };
@@ -158,7 +162,6 @@ describe('lockwarden lint', () => {
       () => run(['-'], 'text', '{"msg":"lockwarden is ready"}'),
       'it looks like a log of lockwarden; `lockwarden review` reads it',
     ],
-    ['an unknown output', () => run(['-'], 'xml'), '--output does not take `xml`'],
     [
       'a huge file',
       async () => {

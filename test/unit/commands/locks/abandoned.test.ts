@@ -2,9 +2,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
+import { renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
+import { renderLockListPage } from '../../../../src/commands/ui/page.ts';
 import { LiveLocks } from '../../../../src/commands/ui/live-locks.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
@@ -14,6 +14,7 @@ import { a, b, c } from '../diagnose/support/scene.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../../support/inspect/installed.ts';
 import { resultOf, type Result } from '../../../support/commands/io.ts';
+import { processIo } from '../../../../src/commands/cli/io.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {
@@ -86,7 +87,7 @@ describe.each([
     const { exitCode, text } = await runLocks('any');
     expect(exitCode).toBe(0);
     expect(text).toMatch(/^1 of 2 locks of team can be stolen\./);
-    expect(text).toContain('stolen. 1 of 2 locks of team seems to be abandoned.');
+    expect(text).toContain('stolen. Against theft: 1 partly protected, 1 abandoned.\n');
     expect(text).toMatch(/^lease\/old .* abandoned$/m);
     expect(text).toContain(`lease/old abandoned: ${why}`);
     expect(text).not.toMatch(/no outage|nothing needs|why leaders were lost/);
@@ -115,14 +116,19 @@ describe.each([
 
   it('is no problem on the page', async () => {
     setUp(old, c);
-    const options = { ...connection, files: [], sinceMs: 0, cluster: false, previous: false };
+    const options = {
+      ...connection,
+      files: [],
+      period: { fromMs: null, toMs: null, nowMs: Date.now() },
+      cluster: false,
+    };
     const live = await LiveLocks.start(options, {
-      ...processReviewIo(),
+      ...processIo(),
       clock,
       onCaveat: () => undefined,
     });
     onTestFinished(() => live.stop());
-    const snapshot = await live.content();
+    const snapshot = await live.content(60_000);
     const query = new URLSearchParams({ lock: 'team/' });
     expect(renderLockListPage(snapshot, query)).toContain('<h1>2 locks</h1>');
     expect(renderLockDetailPage(snapshot, '/lease/team/old', query)).toContain(`abandoned</i> ${why}`);

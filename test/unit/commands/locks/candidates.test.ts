@@ -223,6 +223,12 @@ describe('an election that is off', () => {
     ],
     ['two new pods leave a released lock alone', suspected, { orders: released }, plain, events],
     ['two new pods leave an expired lock alone', suspected, { orders: expired }, plain],
+    [
+      'the pod whose flag turns the election on is no evidence',
+      `although the newer pod ${fresh} and 1 other run`,
+      { orders: expired },
+      [pod(fresh.replace(/.{5}$/, 'bbbbb'), on), ...plain],
+    ],
   ]);
   isQuiet([
     ['one pod runs without an election', { orders: released }, [pod(fresh, off)], events],

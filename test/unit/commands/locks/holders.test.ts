@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import type { LockLossIncident } from '../../../../src/features/diagnosis/incident.ts';
+import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { leaseObject, podObject, timeAt } from '../../features/diagnosis/objects.ts';
+import { leaseObject, podObject, timeAt } from '../../diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 

@@ -1,8 +1,7 @@
 /** What `locks`, `status` and the page make of the Event that replicas keep for a shared identity. */
 import { expect, it, onTestFinished } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
-import { renderLockDetailPage } from '../../../../src/commands/ui/page.ts';
+import { renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
 import { LiveLocks } from '../../../../src/commands/ui/live-locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
@@ -11,6 +10,7 @@ import { t0 } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../../support/inspect/installed.ts';
 import { resultOf } from '../../../support/commands/io.ts';
+import { processIo } from '../../../../src/commands/cli/io.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {
@@ -75,17 +75,18 @@ it('the page shows it with the cure and the policy', async () => {
     kubeconfig,
     lockwardenNamespace: ownNamespace,
     files: [],
-    sinceMs: 0,
+    period: { fromMs: null, toMs: null, nowMs: Date.now() },
     cluster: false,
-    previous: false,
   };
   const live = await LiveLocks.start(options, {
-    ...processReviewIo(),
+    ...processIo(),
     clock,
     onCaveat: () => undefined,
   });
   onTestFinished(() => live.stop());
-  expect(renderLockDetailPage(await live.content(), '/lease/team/orders', new URLSearchParams())).toMatch(
+  expect(
+    renderLockDetailPage(await live.content(60_000), '/lease/team/orders', new URLSearchParams()),
+  ).toMatch(
     /shared-identity<\/i> &\S+twins&\S+<p>Give each process its own identity.*<pre tabindex="0">.*kind: LockPolicy/s,
   );
 });

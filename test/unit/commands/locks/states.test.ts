@@ -1,6 +1,5 @@
 /** The text of the commands about locks, in every state of lockwarden. A change of wording shows in the snapshot files. */
 import { describe, expect, it, vi } from 'vitest';
-import { deploymentPlace } from '../../../../src/inspect/cluster/deployment-place.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import type { CommandIo } from '../../../../src/commands/cli/io.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
@@ -30,6 +29,7 @@ import {
   webhookConfigurationsApiPath,
   admissionObjectPathOf,
 } from '../../../support/paths.ts';
+import { deploymentPlace } from '../../../../src/inspect/cluster/reading/installation.ts';
 
 const leader = 'orders-controller-manager-7d4b9c6f5d-x2b4k';
 const holder = `${leader}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
@@ -114,7 +114,7 @@ const commands: Readonly<Record<string, (io: CommandIo) => Promise<number>>> = {
       files: [],
       namespace: ownNamespace,
       serviceAccount: 'lockwarden',
-      output: 'yaml',
+      output: 'yaml' as const,
     };
     return runRenderCommand(options, { ...io, stdout: { write: () => undefined } });
   },

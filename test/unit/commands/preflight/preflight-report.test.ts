@@ -4,7 +4,7 @@ import { monotonicMs } from '../../../../src/core/time/time.ts';
 import type { PreflightLock } from '../../../../src/commands/preflight/lock-report.ts';
 import type { PreflightReport } from '../../../../src/commands/preflight/preflight-report.ts';
 import { recommendedPolicies } from '../../../../src/commands/preflight/policies.ts';
-import { lint } from '../../../../src/features/lint/lint.ts';
+import { lint } from '../../../../src/inspect/policy-files/lint.ts';
 import { recordings, writesOf, type RecordedWrite } from '../../../support/recordings.ts';
 import {
   eve,

@@ -35,6 +35,19 @@ describe('lockwarden preflight --audit-log', () => {
     expect(text).toContain('checked against the built-in defaults');
   });
 
+  it('only counts the locks that are fine if there are many, except with -o wide', async () => {
+    const logs = Array.from({ length: 6 }, (_, index) =>
+      honest.replaceAll('el-go-lease-453f', `team-${index}`).replaceAll('"auditID":"', `"auditID":"${index}`),
+    );
+    const auditLog = [...logs, stolen].map((each) => fileOf(each));
+    const { text } = await run({ auditLog });
+    expect(text).toMatch(
+      /^lease\/el-go-lease-453f\/lock .* 1 would be denied\n\n6 locks are fine \(-o wide lists them\)/m,
+    );
+    expect(text).not.toMatch(/^lease\/team-0\/lock /m);
+    expect((await run({ auditLog, output: 'wide' })).text).toMatch(/^lease\/team-0\/lock .* fine /m);
+  });
+
   it('marks a client that only the fields of its lock suggest', async () => {
     const nameless = honest.replaceAll(/"userAgent":"[^"]*"/g, '"userAgent":"orders"');
     expect((await run({ auditLog: [fileOf(nameless)] })).text).toMatch(/ b-0 +client-go \(a guess\) +6s /);

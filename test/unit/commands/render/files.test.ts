@@ -13,7 +13,12 @@ const metadata = { name: 'camel', labels: { a: 'b' } };
 const plain = `apiVersion: v1\nkind: Namespace\nmetadata: ${JSON.stringify(metadata)}\n`;
 
 async function rendered(...files: readonly string[]): Promise<string> {
-  const options = { files, namespace: 'lockwarden-system', serviceAccount: 'lockwarden', output: 'yaml' };
+  const options = {
+    files,
+    namespace: 'lockwarden-system',
+    serviceAccount: 'lockwarden',
+    output: 'yaml' as const,
+  };
   return (await resultOf((io) => runRenderCommand(options, io))).text;
 }
 

@@ -112,7 +112,7 @@ describe('--records', () =>
     expect(rejectionRecordSchema.parse(record)).toMatchObject({ instance: 'replay', requester: 'eve' });
 
     const io = Object.assign(testIo(), { stdinIsTerminal: true });
-    const options = { cluster: false, previous: false, lockwardenNamespace: 'x', follow: false, limit: '9' };
+    const options = { cluster: false, lockwardenNamespace: 'x', follow: false, limit: '9' };
     await runReviewCommand({ ...options, files: [fileOf(text)], output: 'wide' }, io);
     expect(io.text).toMatch(
       /lease\/el-go-lease-453f\/lock +a-0 +thief-0 +eve +PrematureTakeover +would have been rejected +1/,
@@ -172,6 +172,7 @@ describe('logs', () => {
   it.each([
     ['it is empty', ''],
     ['holds no audit events: it looks like plain text', 'a\nb\n'],
+    ['it looks like a report of `review`', JSON.stringify({ rejections: [] }, null, 2)],
     ['record leases and endpoints at the level RequestResponse', metadataOnly],
     ['it contains no write to a lock', linesOf(events.map((event) => ({ ...event, verb: 'get' })))],
     ['it is compressed and cut short', gzipSync(stolen).subarray(0, 500)],

@@ -1,5 +1,5 @@
 /** `review --may-enforce` against the real `decide`, with thefts, edited policies and deleted namespaces. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
 import { describePolicy } from '../../../../src/policy/policy-ref.ts';
@@ -112,7 +112,7 @@ const exemptingAnother = { exempt: { users: ['jane'] } };
 
 it('says yes only if enforcing rejects none of the writes that were seen', async () => {
   const answers = new Set<string>();
-  const property = fc.asyncProperty(stories, async (story) => {
+  const property = fc.property(stories, async (story) => {
     const report = await ask(story);
     if (report.answer === 'yes') expect(rejectedAfter(story, report)).toEqual([]);
     answers.add(report.answer);
@@ -122,7 +122,7 @@ it('says yes only if enforcing rejects none of the writes that were seen', async
 });
 
 it('gives the same answer after an edit that changes no verdict', async () => {
-  const property = fc.asyncProperty(stories, async (story) => {
+  const property = fc.property(stories, async (story) => {
     const edits = mapPolicies(story.earlier, (each) => ({ ...each, message: 'ask the platform team' }));
     expect((await ask({ ...story, edits })).answer).toBe((await ask({ ...story, edits: {} })).answer);
   });

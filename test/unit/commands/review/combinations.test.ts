@@ -1,5 +1,5 @@
 /** `review` with several periods under leases-only, and with several policies that came during the period. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
 import { cases } from '../../../support/effort.ts';
@@ -32,7 +32,7 @@ function installWith(leasesOnly: readonly number[]) {
 }
 
 it('every period under leases-only in the summary counts, and the last one dates the evidence', async () => {
-  const property = fc.asyncProperty(leasesOnlyStarts, async (leasesOnly) => {
+  const property = fc.property(leasesOnlyStarts, async (leasesOnly) => {
     const { review } = await installWith(leasesOnly);
     const end = time(Math.min(...leasesOnly) - 60);
     expect(unseenIn((await review(olderLock)).out)).toEqual(leasesOnly.toSorted((a, b) => b - a));
@@ -50,7 +50,7 @@ it('every period under leases-only in the summary counts, and the last one dates
 it('every period under leases-only in log files counts, in whichever order they are given', async () => {
   const { review } = await install({});
   const order = fc.shuffledSubarray(starts, { minLength: starts.length });
-  const property = fc.asyncProperty(leasesOnlyStarts, order, async (leasesOnly, given) => {
+  const property = fc.property(leasesOnlyStarts, order, async (leasesOnly, given) => {
     const files = given.map((start) => {
       const first = { ...startLine(start), leasesOnly: leasesOnly.includes(start) };
       const last = { level: 'info', time: time(start - 60), msg: 'stopped' };
@@ -72,7 +72,7 @@ it('each young policy that adds a check is named, whichever others came before o
   const names = Object.keys(specs) as (keyof typeof specs)[];
   const dated = fc.record({ name: fc.constantFrom(...names), age: fc.constantFrom(60, 120, 2 * week) });
   const policies = fc.uniqueArray(dated, { selector: ({ name }) => name, minLength: 3 });
-  const property = fc.asyncProperty(policies, async (all) => {
+  const property = fc.property(policies, async (all) => {
     const { review } = await install({
       ...afterRollout(),
       policies: Object.fromEntries(all.map(({ name }) => [`team/${name}`, specs[name]])),

@@ -66,9 +66,7 @@ it.each<[string, RegExp, Installation]>([
 
 it('has not seen a ConfigMap lock meanwhile', async () => {
   const { review } = await install(switchedOn);
-  expect((await review({ lock: 'configmap/team/old' })).out).toMatch(
-    /^No rejections were found, but the period was not seen/,
-  );
+  expect((await review({ lock: 'configmap/team/old' })).out).toMatch(/^Not known: the period was not seen/);
   expect((await review({ lock: 'lease/team/new' })).out).toMatch(/^No rejections were found\./);
 });
 

@@ -11,16 +11,19 @@ import type { ReviewCommandOptions } from '../../../../src/commands/review/optio
 import { runReviewShowCommand } from '../../../../src/commands/review/show.ts';
 import { newWritesIn } from '../../../../src/inspect/logs/read-api.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
-import { createMetrics } from '../../../../src/webhook/metrics/metrics.ts';
-import { ReadApi } from '../../../../src/features/read-api/read-api.ts';
+import { ReadApi } from '../../../../src/features/read-api/replica/read-api.ts';
+import type { ReadQuery } from '../../../../src/features/read-api/replica/query.ts';
+import { savedViolationsIn } from '../../../../src/features/summary/saved.ts';
+import { emptySummary } from '../../../../src/features/summary/summary.ts';
 import { RecentRejectionsStore } from '../../../../src/webhook/log/recent-rejections.ts';
 import { kubeconfigText } from '../../../support/kube-client/fake-api-server.ts';
 import { startFakeCluster, type FakeCluster } from '../../../support/features/read-api-cluster.ts';
-import { recordOf, report } from '../../features/read-api/support/records.ts';
+import { recordOf, report } from '../../features/read-api/replica/support/records.ts';
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';
 import { fakeIo, follow, list, run, sources, tempFile } from '../../../support/commands/review.ts';
 import { patience } from '../../../support/patience.ts';
-import { ReadApiMetrics } from '../../../../src/features/read-api/metrics.ts';
+import { ReadApiMetrics } from '../../../../src/features/read-api/replica/metrics.ts';
+import { Metrics } from '../../../../src/webhook/metrics/metrics.ts';
 
 const serverName = 'lockwarden.lockwarden-system.svc';
 const request = { hosts: [serverName], nowMs: Date.now(), validityMs: 3_600_000, backdateMs: 60_000 };
@@ -40,7 +43,7 @@ beforeEach(async () => {
 
 async function startReplica(recent = new RecentRejectionsStore(), fixedPort = 0, more = {}) {
   const clock = systemClock();
-  const metrics = createMetrics(clock, { processMetrics: false });
+  const metrics = new Metrics(clock);
   const api = new ReadApi({
     client: cluster.client,
     recent,
@@ -76,6 +79,25 @@ describe('lockwarden review --live --server', () => {
     const { io, written } = fakeIo();
     expect(await runReviewShowCommand({ ...sources, ...options, uid: 'firs', output: 'text' }, io)).toBe(0);
     expect(written.out).toContain('lease/orders in team: rejected, PrematureTakeover');
+  });
+
+  it('finds what only the summary has, and counts nothing twice', async () => {
+    const ms = (clock: string): number => Date.parse(`2026-03-01T${clock}:00Z`);
+    const rowAt = (namespace: string, uid: string, instance: string, clock: string) => {
+      const time = new Date(ms(clock)).toISOString();
+      const record = recordOf(namespace, uid, { instance, firstSeen: time, lastSeen: time });
+      return { record, tally: [[ms(clock), ms(clock), 1]] as [number, number, number][] };
+    };
+    const [drained, kept] = [rowAt('team', 'drained', 'old', '01:00'), rowAt('team', 'kept', 'new', '02:00')];
+    const violations = [drained, kept, rowAt('other', 'hidden', 'old', '01:00')];
+    const saved = (query: ReadQuery) =>
+      Promise.resolve(savedViolationsIn({ ...emptySummary(), violations }, query));
+    const { port, recent } = await startReplica(undefined, 0, { saved });
+    report(recent, 'team', 'kept', kept.record);
+    const asked = { ...options, server: `https://127.0.0.1:${port}` };
+    expect((await list(asked)).rejections).toEqual([drained.record, kept.record]);
+    const { out } = await run({ ...asked, since: '2026-03-01 00:30Z', until: '01:30Z', output: 'table' });
+    expect(out).toMatch(/^1 write broke a rule[^]*review show drained --live -n team --token-file /);
   });
 
   it('says that a replica with --leases-only has not checked a ConfigMap lock', async () => {

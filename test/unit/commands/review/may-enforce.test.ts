@@ -1,5 +1,5 @@
 /** `review --may-enforce` on the records of real decisions: ask, enforce, and hold a new election. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PolicyPredictor } from '../../../../src/commands/review/enforcing.ts';
 import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
@@ -42,7 +42,7 @@ it('says yes exactly if every client is elected again after enforcing', { timeou
     namespace: fc.constantFrom(undefined, 'team'),
   });
   const answers = new Set<string>();
-  const property = fc.asyncProperty(situation, async ({ clients, earlier, present, namespace }) => {
+  const property = fc.property(situation, async ({ clients, earlier, present, namespace }) => {
     const { out } = await ask(afterElections(clients, earlier, present), { output: 'json', namespace });
     const { answer, heldBackBy } = JSON.parse(out) as MayEnforceReport;
     const enforced: Record<string, object> =
@@ -108,7 +108,11 @@ describe('a holder of which no log tells', () => {
     ],
     ['needs no exemption', under({ leaseDuration: { max: '1h' }, ...exempt }), /^Yes/],
     ['may not be read', { ...under(minute), forbidden }, /^Not known: the locks could not all be listed/],
-    ['need not be read', { ...under({}), forbidden }, /^Yes/],
+    [
+      'may not be read, and has only its clock to check',
+      { ...under({}), forbidden },
+      /^Not known: the locks/,
+    ],
   ])('%s', async (_, installation, text) => expect((await ask(installation)).out).toMatch(text));
 });
 

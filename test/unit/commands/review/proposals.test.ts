@@ -1,5 +1,5 @@
 /** What the commands propose for the writes of a story, checked with the real `decide`. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { logPredictor, PolicyPredictor } from '../../../../src/commands/review/enforcing.ts';
 import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
@@ -61,7 +61,7 @@ function proposalOf(source: string, story: Story, played: readonly Act[], isElec
   };
 }
 
-it('a proposed policy lets its writes pass, and no theft of a standby', () => {
+it('a proposed policy lets its writes pass, and no theft of a standby', async () => {
   const situation = fc.record({
     cast: fc.constantFrom(...allCasts),
     played: fc.shuffledSubarray(allActs, { minLength: 1, maxLength: 4 }),
@@ -81,7 +81,7 @@ it('a proposed policy lets its writes pass, and no theft of a standby', () => {
     if (source === 'watch') expect(Object.keys(policy.spec)).toEqual(['match', 'rules']);
     for (const act of before.rejected(meant)) helped.add(act);
   });
-  fc.assert(property, { numRuns: cases(500, 10_000) });
+  await fc.assert(property, { numRuns: cases(500, 10_000) });
   // Some stories come only after the first tenth.
   if (isQuick) return;
   expect([...helped]).toEqual(

@@ -75,7 +75,7 @@ describe('lockwarden review', () => {
 
   it('says that its input is empty, and succeeds unless another file is wrong', async () => {
     expect(await run({ output: 'table' }, [])).toEqual({
-      out: expect.stringMatching(/^No rejections were found, but the period was not seen/) as string,
+      out: expect.stringMatching(/^Not known: the period was not seen/) as string,
       err: 'lockwarden: standard input is empty\n',
     });
     expect((await list({ files: [tempFile()] }, [])).rejections).toEqual([]);
@@ -130,7 +130,11 @@ describe('lockwarden review', () => {
     const count = cases(10_000, 100_000);
     const numbers = Array.from({ length: count }, (_, index) => (index * 7) % count);
     const lines = numbers.map((n) => rejectionLine('', { time: new Date(n * 1_000), reviewUid: String(n) }));
-    const expected = { uids: [3, 2, 1].map((back) => String(count - back)), leftOut: count - 3, err: '' };
+    const expected = {
+      uids: [3, 2, 1].map((back) => String(count - back)),
+      leftOut: count - 3,
+      err: `lockwarden: ${count - 3} more are left out: --limit, --since\n`,
+    };
     expect(await list({ limit: '3' }, lines)).toMatchObject(expected);
   });
 });
@@ -171,6 +175,7 @@ describe('lockwarden review --cluster', () => {
         if (request.url.pathname === pods && request.url.searchParams.get('labelSelector') === selector)
           request.reply(200, { items });
         else if (request.url.pathname.includes('/configmaps/')) request.reply(404, failure(404, 'NotFound'));
+        else if (request.url.pathname === '/version') request.reply(200, {});
         else pending.push(request);
       }
     }
@@ -179,9 +184,11 @@ describe('lockwarden review --cluster', () => {
 
   it('reads all replicas, and reports one that cannot be read', async () => {
     const { log, options } = await startCluster({ a: 0, b: 0 });
-    const running = list({ ...options, since: '60m' });
+    const running = list({ ...options, since: '2026-03-01T04:00+01:00' });
     const request = await log('a');
-    expect(request.url.search).toBe('?timestamps=true&container=lockwarden&sinceSeconds=3600');
+    expect(request.url.search).toBe(
+      '?timestamps=true&container=lockwarden&sinceTime=2026-03-01T03%3A00%3A00.000Z',
+    );
     request.reply(200, stamped(rejectionLine('x', { time: new Date() })));
     (await log('b')).reply(400, failure(400, 'BadRequest', 'container is waiting to start'));
     expect((await running).uids).toEqual(['review-x']);
@@ -195,9 +202,9 @@ describe('lockwarden review --cluster', () => {
     await expect(running).rejects.toThrow('waiting to start; run `lockwarden status`');
   });
 
-  it.each([true, false])('reads the log from before a restart (--previous: %s)', async (previous) => {
+  it('reads the log from before a restart', async () => {
     const { log, options } = await startCluster({ a: 1, b: 0 });
-    const running = list({ ...options, previous });
+    const running = list(options);
     for (const pod of ['a', 'a', 'b']) {
       const request = await log(pod);
       const reviewUid = `${pod} ${request.url.searchParams.has('previous')}`;

@@ -50,7 +50,7 @@ describe('lockwarden review show', () => {
       Policy: 'No policy covered the lock: the built-in defaults applied.',
     });
     expect(chapters['Rule']).toContain(
-      'docs/semantics.md, U15: “live → another holder: rejected (`PrematureTakeover`)”',
+      'docs/reference/rules.md, U15: “live → another holder: rejected (`PrematureTakeover`)”',
     );
     expect(chapters['How often']).toMatch(/42 times in the same way.*ForeignRelease/);
   });
@@ -142,8 +142,8 @@ describe('lockwarden review show', () => {
     [{ namespace: 'other' }, 'the logs have no rejection'],
   ])('fails with %o', (options, message) => expect(show(night, options)).rejects.toThrow(message));
 
-  it.each(Object.entries(clauseTexts))('quotes %s as docs/semantics.md words it', (clause, text) => {
-    const page = read('docs/semantics.md').replaceAll(/\s+/g, ' ');
+  it.each(Object.entries(clauseTexts))('quotes %s as the page of rules words it', (clause, text) => {
+    const page = read('docs/reference/rules.md').replaceAll(/\s+/g, ' ');
     const tableRow = `**${clause}** | ${text.replace(': ', ' | ')}`;
     expect(text.length).toBeGreaterThan(10);
     expect(page.includes(text) || page.includes(tableRow), text).toBe(true);

@@ -78,6 +78,7 @@ test.for(['not-installed', 'enforcing', 'older-release', 'without-permissions'])
     const html = await (await fetch(`${ui.url}?for=24h`)).text();
     const main = html.slice(html.indexOf('<div id="live">'), html.indexOf('<div class="scale">'));
     return `${main
+      .replaceAll(/<\/?code>/g, '`')
       .split(/<[^<>]*>/)
       .map((text) => text.trim())
       .filter(Boolean)

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runReviewTimelineCommand, type TimelineOptions } from '../../../../src/commands/review/timeline.ts';
+import { textWidth } from '../../../../src/text/print/width.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { fakeIo, sources } from '../../../support/commands/review.ts';
 
@@ -27,6 +28,18 @@ describe('lockwarden review timeline', () => {
     const ascii = await draw('text', lines, { LANG: 'C' });
     expect(ascii).toContain('##########');
     expect(ascii).toMatch(/^[\n\x20-\x7e]*$/);
+  });
+
+  it('fits the terminal with a holder of wide characters', async () => {
+    const drawn = await draw(
+      'text',
+      [...lines, changeLine('03:12:00', null, '订单-0'), rejectionLine('03:20:00', { holder: '订单-0' })],
+      { LANG: 'C.UTF-8' },
+    );
+    const lanes = drawn.split('\n').filter((each) => each.includes('█'));
+    const widths = lanes.map((each) => textWidth(each));
+    expect(lanes.some((each) => each.startsWith('订单-0'))).toBe(true);
+    expect(Math.max(...widths)).toBeLessThanOrEqual(60);
   });
 
   it('writes HTML with escaped text and without external resources', async () => {

@@ -121,3 +121,13 @@ it('an invalid policy has its remedy beside it, whatever the next step is', asyn
   selectBy({ matchExpressions: [{ key: 'a', operator: 'Near' }] });
   expect(await status()).toMatch(/p is invalid: .* Correct what is invalid, and apply it again\. Webhook/);
 });
+
+it.each([
+  [{}, 'it has no effect, so the other policies and the defaults apply'],
+  [{ lastValid: { generation: 1, spec: '{}' } }, 'its last valid version (generation 1) stays in force'],
+])('an invalid policy with the status %j says what is in force instead', async (saved, instead) => {
+  const metadata = { name: 'p', resourceVersion: '1', generation: 2 };
+  const invalid = { metadata, spec: { tolerance: 'soon' }, status: saved };
+  cluster.lists.set('/apis/lockwarden.dev/v1alpha1/clusterlockpolicies', [invalid]);
+  expect(await status()).toContain(`; ${instead} Correct`);
+});

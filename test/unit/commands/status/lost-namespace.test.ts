@@ -6,11 +6,11 @@ import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { runSuspendCommand } from '../../../../src/commands/suspend/suspend.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { webhookOptionsFor } from '../../../../src/inspect/admission/webhooks.ts';
-import { ownBindingLocation } from '../../../../src/inspect/cluster/own-namespace.ts';
+import { ownBindingLocation } from '../../../../src/inspect/cluster/reading/own-namespace.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
-import { addressAdvice, setAdviceTarget } from '../../../../src/text/print/advice.ts';
+import { setAdviceTarget } from '../../../../src/text/print/advice.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { certainTheftsUnder } from '../../../support/certain-thefts.ts';
 import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
@@ -74,22 +74,23 @@ function terminate(conditions: readonly JsonObject[] = [], metadata: JsonObject 
   cluster.objects.set(own, { metadata, spec, status: { phase: 'Terminating', conditions } });
 }
 
-function addressed(text: string): string {
+function useContext(): void {
   setAdviceTarget({ context: 'prod' });
   onTestFinished(() => setAdviceTarget({}));
-  return addressAdvice(text);
 }
 
 async function status(namespace = ownNamespace) {
   const options = { kubeconfig, namespace, output: 'table', wait: false, timeout: '5s' } as const;
+  useContext();
   const { text, exitCode } = await resultOf((io) => runStatusCommand(options, io));
-  const parts = addressed(text).trimEnd().split('\n\n');
+  const parts = text.trimEnd().split('\n\n');
   return { exitCode, headline: parts[0], body: parts[1]?.replaceAll(/\s+/g, ' '), next: parts.at(-1) };
 }
 
 async function suspend(): Promise<string> {
   const options = { kubeconfig, namespace: ownNamespace, reason: 'INC-42' };
-  return addressed(await runSuspendCommand(options, testIo()).then(String, messageOf));
+  useContext();
+  return runSuspendCommand(options, testIo()).then(String, messageOf);
 }
 
 describe.each([

@@ -2,7 +2,11 @@
 import { describe, expect, it } from 'vitest';
 import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { credentialsRejected, describeMissingPermission } from '../../../../src/kube-client/errors.ts';
+import {
+  credentialsRejected,
+  describeDenial,
+  describeMissingPermission,
+} from '../../../../src/kube-client/errors.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
@@ -78,22 +82,6 @@ describe('a replica with milder flags', () => {
     await expectMilder(flag);
   });
 
-  it.each([
-    [{ args: ['serve', '--enforcement=Audit'] }, '--enforcement=Audit'],
-    [{ args: ['serve', '--enforcement', 'Warn'] }, '--enforcement=Warn'],
-    [{ args: ['serve', '--leases-only', '--fences'] }, '--leases-only'],
-    [{ args: ['serve'], env: [{ name: 'LOCKWARDEN_LEASES_ONLY', value: 'true' }] }, '--leases-only'],
-    [
-      { args: ['serve', '--enforcement=Deny'], env: [{ name: 'LOCKWARDEN_ENFORCEMENT', value: 'Audit' }] },
-      null,
-    ],
-    [{ args: ['serve', '--leases-only=false'] }, null],
-  ])('is known by its container %j, if its release reports no flags', async (container, flag) => {
-    report({ flags: undefined });
-    runPods({ new: {}, old: { spec: { containers: [{ args: ['proxy'] }, container] } } });
-    await expectMilder(flag);
-  });
-
   it('counts while it is silent, until its pod has ended', async () => {
     report({ flags: audit, ...silent, leaves: true });
     runPods({ new: {}, old: {} });
@@ -166,13 +154,18 @@ describe('a rollout that changes the flags', () => {
 });
 
 describe('a replica that lacks a permission', () => {
-  const rolePath = '/apis/rbac.authorization.k8s.io/v1/clusterroles/lockwarden';
-  const narrowRole = { rules: [{ resources: ['endpoints'], resourceNames: ['kubernetes'] }] };
+  const bindingPath = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/lockwarden';
   const missing = { user: 'lockwarden', verb: 'list', apiGroup: '', namespace: null };
+
+  function annotateBinding(annotations: JsonObject): void {
+    const subjects = [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: ownNamespace }];
+    cluster.objects.set(bindingPath, { metadata: { annotations }, subjects });
+  }
 
   function failing(task: string, resource: string, secret?: string) {
     const reason = describeMissingPermission({ ...missing, resource }, secret);
-    return { failures: [{ replica: 'old', task, reason }] };
+    const denial = describeDenial({ ...missing, resource });
+    return { failures: [{ replica: 'old', task, reason, cause: 'PermissionMissing', denial }] };
   }
 
   it.each([
@@ -199,37 +192,62 @@ describe('a replica that lacks a permission', () => {
     expect(exitCode).toBe(0);
   });
 
-  it('gives no advice if only the role has leases-only, as after `kubectl rollout undo`', async () => {
+  it('has its advice left out under leases-only, also if it has stored no cause', async () => {
     deploy([]);
-    cluster.objects.set(rolePath, narrowRole);
+    annotateBinding({ 'components.lockwarden.dev/leases-only': 'true' });
+    const failures = failing('ConfigMapWatch', 'configmaps').failures.map((each) => ({
+      ...each,
+      cause: undefined,
+      denial: undefined,
+    }));
+    report({ failures });
+    const { text } = await status();
+    expect(text).toContain(
+      'configmaps in the whole cluster (the component leases-only removes that permission)',
+    );
+    expect(text).not.toContain('grant it');
+  });
+
+  it('gives no advice if leases-only is declared but not deployed, as after `kubectl rollout undo`', async () => {
+    deploy([]);
+    annotateBinding({ 'components.lockwarden.dev/leases-only': 'true' });
     report(failing('ConfigMapWatch', 'configmaps'));
     const { exitCode, text } = await status();
-    expect(text).toMatch(/leases-only removes that permission/);
+    expect(text).toMatch(/leases-only removes that permission\)/);
     expect(text).toContain('If no rollout is under way, install lockwarden again');
     expect(text).not.toContain('grant it');
     expect(exitCode).toBe(1);
   });
 
-  it('gives no advice if only another replica shows leases-only', async () => {
-    cluster.forbidden.add(deploymentPath).add(rolePath);
-    report(failing('ConfigMapWatch', 'configmaps'), { flags: leasesOnly });
-    expect((await status()).text).not.toContain('grant it the verb `list` on `configmaps`');
+  it.each([
+    ['is missing', () => undefined],
+    ['declares nothing', () => annotateBinding({})],
+    ['cannot be read', () => cluster.forbidden.add(bindingPath)],
+  ])('gives no advice that could widen the account if the ClusterRoleBinding %s', async (_, arrange) => {
+    deploy([]);
+    arrange();
+    report(failing('ConfigMapWatch', 'configmaps'));
+    const { text } = await status();
+    expect(text).toContain('leases-only removes that permission, and may be installed');
+    expect(text).not.toContain('grant it');
   });
 
   it.each([
     ['has the same flags', [], {}],
     ['may take its flags from a ConfigMap', ['--leases-only'], { envFrom: [{}] }],
     ['takes a flag from a variable', ['--enforcement=$(MODE)'], {}],
-  ])('keeps its advice if the role is damaged, and the Deployment %s', async (_, args, more) => {
+  ])('keeps its advice if leases-only is not installed, and the Deployment %s', async (_, args, more) => {
     deploy(args, more);
-    cluster.objects.set(rolePath, { rules: [] });
+    annotateBinding({ 'components.lockwarden.dev/leases-only': 'false' });
     report(failing('ConfigMapWatch', 'configmaps'));
     expect((await status()).text).toContain('grant it the verb `list` on `configmaps`');
   });
 });
 
 describe('a replica that could not remove its report', () => {
-  const failures = [{ replica: 'old', task: 'PolicyWatch', reason: credentialsRejected }];
+  const failures = [
+    { replica: 'old', task: 'PolicyWatch', reason: credentialsRejected, cause: 'TokenRejected' },
+  ];
 
   it.each([
     ['is gone', { new: {} }, false],

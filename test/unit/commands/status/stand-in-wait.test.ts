@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { standInWaitOf, isStandInUnverified } from '../../../../src/commands/status/stand-in-wait.ts';
-import { toObjectRead } from '../../../../src/inspect/cluster/installation.ts';
 import {
   heartbeatAnswerCel,
   unlessFrozenCel,
   withFrozenViews,
 } from '../../../../src/webhook/heartbeat/frozen-view.ts';
 import { theftWebhookName } from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { toObjectRead } from '../../../../src/inspect/cluster/snapshot/object-read.ts';
 
 const nowMs = Date.parse('2026-01-01T12:00:00Z');
 const fresh = '2026-01-01T11:59:59.000000Z';

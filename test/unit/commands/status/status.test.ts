@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { textAt } from '../../../../src/core/locks/json.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
-import { ownBindingLocation } from '../../../../src/inspect/cluster/own-namespace.ts';
+import { ownBindingLocation } from '../../../../src/inspect/cluster/reading/own-namespace.ts';
 import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { withFrozenViews, type SeenHeartbeat } from '../../../../src/webhook/heartbeat/frozen-view.ts';
-import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
+import { noOpStandInObjects, standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
 import type { ClusterStatus } from '../../../../src/commands/status/report.ts';
@@ -21,7 +21,6 @@ import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { resultOf, type Result } from '../../../support/commands/io.ts';
-import { shippedStandInObjects } from '../../../../tools/admission.ts';
 import { isBinding } from '../../../../src/webhook/registration/admission-paths.ts';
 import { admissionObjectPathOf } from '../../../support/paths.ts';
 
@@ -221,7 +220,7 @@ describe('a task that fails at a replica', () => {
     const options = { lock: 'lease/orders', kubeconfig, lockwardenNamespace: 'lockwarden-system' };
     const { text } = await resultOf((io) => runExplainCommand({ ...options, output: 'table' }, io));
     expect(text.replaceAll(/\s+/g, ' ')).toMatch(/a replica cannot [^:]+: exceeded quota/);
-    expect(text).not.toContain('every theft is rejected');
+    expect(text).not.toContain('a theft is rejected until the lease is about to expire');
     expect(text).toContain(`lease/team/orders does not exist. ${answer}: `);
     expect(text).toMatch(/remove (?:that|the) cause.* recovers by itself\.\n$/i);
   });
@@ -472,7 +471,7 @@ describe('lockwarden status', () => {
     cluster.leases('team', { orders: {} });
     expect((await data()).protection).toMatchObject({ answer: 'partly', isEnforced: true });
     cluster.forbidden.add(`${own}/configmaps`);
-    expect((await data()).protection).toMatchObject({ answer: 'not known', isEnforced: true });
+    expect((await data()).protection).toMatchObject({ answer: 'not known', isEnforced: false });
   });
 
   it('shows the rest to somebody who may not list locks', async () => {
@@ -480,7 +479,7 @@ describe('lockwarden status', () => {
       cluster.forbidden.add(path);
     cluster.lists.set(clusterPolicies, [wrongPolicy]);
     const { protected: isProtected, limits, invalidPolicies } = await data();
-    expect(isProtected).toBe(true);
+    expect(isProtected).toBe(false);
     expect(limits.join()).toMatch(/locks are left out: /);
     expect(invalidPolicies).toHaveLength(1);
   });
@@ -499,8 +498,8 @@ describe('lockwarden status', () => {
     installStandIn([], [{ time: new Date(t0 - 5_000).toISOString() }]);
     expect(await data()).toMatchObject({ protected: true, switch: 'Unproven' });
     const { exitCode, text, errors } = await run({ wait: true });
-    expect(exitCode).toBe(0);
-    expect(errors).toContain('waiting for proof that the stand-in sees the heartbeat');
+    expect(exitCode).toBe(1);
+    expect(errors).toContain('timed out while waiting for proof that the stand-in sees the heartbeat');
     expect(text).toMatch(/^Stand-in +not known yet[^]*ask again/m);
   });
 
@@ -633,7 +632,7 @@ describe('under a frozen view of Leases', () => {
 });
 
 describe('the bindings of the manifests', () => {
-  const bindings = shippedStandInObjects.filter(isBinding);
+  const bindings = noOpStandInObjects.filter(isBinding);
   const standIn = 'lockwarden-stand-in';
   const guard = 'lockwarden-heartbeat';
   const named = (name: string) => bindings.find((each) => each.metadata?.name === name)!;
@@ -698,7 +697,7 @@ describe('the bindings of the manifests', () => {
     ['Missing', [standIn, 'lockwarden-switch']],
   ])('with emptied policies, the stand-in is %s without %j', async (state, absent) => {
     install();
-    for (const each of shippedStandInObjects)
+    for (const each of noOpStandInObjects)
       if (absent.includes(each.metadata?.name ?? '')) objects.delete(admissionObjectPathOf(each));
       else objects.set(admissionObjectPathOf(each), each);
     expect((await data()).switch).toBe(state);
@@ -731,7 +730,7 @@ describe('the bindings of the manifests', () => {
 
   it('cause no alarm while the stand-in is off on purpose', async () => {
     install(standIn, { validationActions: ['Audit'] });
-    for (const policy of shippedStandInObjects.filter((each) => !isBinding(each)))
+    for (const policy of noOpStandInObjects.filter((each) => !isBinding(each)))
       objects.set(admissionObjectPathOf(policy), policy);
     expect(await text()).toMatch(/^Protected: [^.]+\. Locks .*Stand-in off.*Nothing needs to be done/);
   });

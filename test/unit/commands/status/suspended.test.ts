@@ -5,7 +5,6 @@ import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { runResumeCommand } from '../../../../src/commands/suspend/resume.ts';
 import { runSuspendCommand } from '../../../../src/commands/suspend/suspend.ts';
 import { webhookOptionsFor } from '../../../../src/inspect/admission/webhooks.ts';
-import { deploymentPlace } from '../../../../src/inspect/cluster/deployment-place.ts';
 import type { Webhook } from '../../../../src/kube-client/objects.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
@@ -23,6 +22,7 @@ import {
 import { t0 } from '../../../support/inspect/leases.ts';
 import { ManualTime } from '../../../support/kube-client/manual-time.ts';
 import { testIo } from '../../../support/commands/io.ts';
+import { deploymentPlace } from '../../../../src/inspect/cluster/reading/installation.ts';
 
 const suspension = objectPath(suspensionPlace(namespace));
 const blocks = 'locks in team fail closed, and get no new leader while lockwarden does not answer';

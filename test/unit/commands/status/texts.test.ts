@@ -2,14 +2,13 @@
 import { storeWith } from '../../../support/policy/policies.ts';
 import { certainTheftsUnder } from '../../../support/certain-thefts.ts';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { deploymentPlace } from '../../../../src/inspect/cluster/deployment-place.ts';
 import { collectionPath, objectPath } from '../../../../src/kube-client/paths.ts';
 import { caBundleOfState, encodeCaSecretData } from '../../../../src/certificates/authority-state.ts';
 import { caSecretName } from '../../../../src/certificates/secret-store.ts';
 import { runCertsStatusCommand } from '../../../../src/commands/certs/status.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import type { CommandIo } from '../../../../src/commands/cli/io.ts';
-import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
+import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { statusTable } from '../../../../src/commands/status/table.ts';
 import { runResumeCommand } from '../../../../src/commands/suspend/resume.ts';
 import { runSuspendCommand } from '../../../../src/commands/suspend/suspend.ts';
@@ -27,7 +26,7 @@ import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-polic
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { readPolicyObject } from '../../../../src/policy/stored-object.ts';
-import { addressAdvice, setAdviceTarget } from '../../../../src/text/print/advice.ts';
+import { setAdviceTarget } from '../../../../src/text/print/advice.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
 import { ownElectionLeaseName } from '../../../../src/webhook/replica/names.ts';
 import { replicasConfigMapName } from '../../../../src/webhook/replica/presence.ts';
@@ -40,6 +39,7 @@ import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.t
 import { found, missing, snapshotWith } from '../../inspect/support/snapshots.ts';
 import { resultOf, testIo } from '../../../support/commands/io.ts';
 import { ownWebhookConfigurationApiPath, admissionObjectPathOf } from '../../../support/paths.ts';
+import { deploymentPlace } from '../../../../src/inspect/cluster/reading/installation.ts';
 
 const namespace = 'lockwarden-system';
 const own = `/api/v1/namespaces/${namespace}`;
@@ -270,7 +270,7 @@ describe('the entry that fails closed', () => {
     setAdviceTarget({ context: 'prod' });
     onTestFinished(() => setAdviceTarget({}));
     const io = testIo();
-    return addressAdvice(await commands[line]!(io).then(() => io.text, messageOf));
+    return commands[line]!(io).then(() => io.text, messageOf);
   }
 
   const answers = async () => [await said('status'), await said('suspend --reason INC-42')];
@@ -397,12 +397,9 @@ describe('the entry that fails closed', () => {
 });
 
 describe('`status -n team`', () => {
-  const statusOfTeam = (options: Partial<StatusOptions> = {}) =>
+  const statusOfTeam = () =>
     resultOf((io) =>
-      runStatusCommand(
-        { kubeconfig, namespace: 'team', output: 'table', wait: false, timeout: '5s', ...options },
-        io,
-      ),
+      runStatusCommand({ kubeconfig, namespace: 'team', output: 'table', wait: false, timeout: '5s' }, io),
     );
 
   it('shows the locks of that team', async () => {
@@ -418,17 +415,6 @@ describe('`status -n team`', () => {
     if (!hasLock) cluster.leases('team', {});
     const { text, exitCode } = await statusOfTeam();
     expect(text).toMatch(/^Not protected: lockwarden is suspended/);
-    expect(exitCode).toBe(1);
-  });
-
-  it.each<Partial<StatusOptions>>([
-    { output: 'json' },
-    { enforcing: true },
-    { namespace: 'lockwarden-sytem' },
-  ])('still looks for an installation with %j', async (options) => {
-    run();
-    const { text, exitCode } = await statusOfTeam(options);
-    expect(text).toContain('lockwarden is installed in `lockwarden-system`, not in');
     expect(exitCode).toBe(1);
   });
 });

@@ -3,11 +3,13 @@ import { expect, test } from 'vitest';
 import { clusterStatusOf } from '../../../../src/commands/status/report.ts';
 import { statusTable } from '../../../../src/commands/status/table.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import type { HealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
+import { KubeError } from '../../../../src/kube-client/errors.ts';
+import { canaryFailureOf } from '../../../../src/webhook/canary/canary-outcome.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
 import { found, missing, snapshotWith } from '../../inspect/support/snapshots.ts';
+import type { HealthObjects } from '../../../../src/inspect/cluster/snapshot/own-objects.ts';
 
 const calls = { renewals: 'skip', unguarded: [], special: [] } as const;
 const options = {
@@ -52,7 +54,11 @@ test('it names another cause once calls fail for that', () => {
 
 test.for([
   ['addressNotAllowed', 'Address is not allowed', /host-network.*#address-is-not-allowed/],
-  ['proxy', 'Service Unavailable', /`.svc`.*NO_PROXY.*#service-unavailable/],
+  [
+    'proxy',
+    'Service Unavailable',
+    /`.svc` and the address range of Services.*NO_PROXY.*#service-unavailable/,
+  ],
   ['refused', 'proxyconnect tcp: dial tcp: connection refused', /`.svc`.*#service-unavailable/],
   ['timeout', 'proxyconnect tcp: dial tcp: i/o timeout', /`.svc`.*#service-unavailable/],
 ] as const)('it gives the remedy for %s: %s', ([cause, error, remedy]) => {
@@ -63,7 +69,21 @@ test.for([
   };
   for (const text of [statusWith({ canary }), statusWith({ canary, ...neverCalled })]) {
     expect(text).toMatch(remedy);
-    expect(text).not.toMatch(/firewall|look at its pods/i);
+    expect(text).not.toMatch(/firewall|is starting|look at its pods/i);
+  }
+});
+
+test.for([
+  'No agent available',
+  'proxy error from 127.0.0.1:6443 while dialing 10.42.0.7:9443, code 503: 503 Service Unavailable',
+])('it names the tunnel for %s', (error) => {
+  const message = `failed calling webhook "canary.lockwarden.dev": failed to call webhook: Post "https://localhost": ${error}`;
+  const canary = canaryFailureOf(new KubeError('server-error', message));
+  const registered = found(desiredWebhookConfiguration(options));
+  const neverCalled = { configuration: registered, heartbeat: found({ spec: {} }) };
+  for (const text of [statusWith({ canary }), statusWith({ canary, ...neverCalled })]) {
+    expect(text).toMatch(/^Not protected: the API server’s tunnel .*#no-agent-available\. $/);
+    expect(text).not.toMatch(/is starting|NO_PROXY|look at its pods/i);
   }
 });
 

@@ -97,11 +97,22 @@ describe('lockwarden test', () => {
     put('.cache/suite.locktest.yaml', failing);
     const { code, stdout } = await run({});
     expect(code).toBe(0);
-    expect(stdout.match(/^\S+ .*locktest.*$/gm)).toEqual([
-      `a ${folder}/a/suite.locktest.yaml`,
-      `orders ${folder}/b/deep/orders.locktest.yml`,
-    ]);
-    expect(stdout).toMatch(/^4 passed in 0 ms\n/);
+    expect(stdout).toBe(
+      '4 passed in 0 ms\n\nAll passed. Next: apply the policies with kubectl, if you have not yet.\n',
+    );
+    expect(JSON.parse((await run({ output: 'json' })).stdout)).toMatchObject({
+      suites: [
+        { name: 'a', path: `${folder}/a/suite.locktest.yaml` },
+        { name: 'orders', path: `${folder}/b/deep/orders.locktest.yml` },
+      ],
+    });
+  });
+
+  it('shows only the suites with a failure, or the steps of a single test', async () => {
+    put('a.locktest.yaml', good);
+    put('b.locktest.yaml', failing);
+    expect((await run({})).stdout.match(/^\w+(?= \S+locktest)/gm)).toEqual(['b']);
+    expect((await run({ run: '^a/an early' })).stdout).toContain('5s  b takeOver  deny PrematureTakeover');
   });
 
   it('passes the suites of the shipped policies', async () => {

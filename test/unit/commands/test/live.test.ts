@@ -184,12 +184,17 @@ it('deletes only what it may have created, the newest first, and reports leftove
   const rejected = new KubeError('forbidden', 'no', { status: 403 });
   const lost = new KubeError('unreachable', 'the connection was reset');
   const results = await Promise.allSettled([
-    created.createIfAbsent('/theirs', () => Promise.reject(taken)),
-    created.createIfAbsent('/ours', () => Promise.resolve()),
+    created.create('/theirs', () => Promise.reject(taken)),
+    created.create('/ours', () => Promise.resolve()),
     created.create('/refused', () => Promise.reject(rejected)),
     created.create('/lost', () => Promise.reject(lost)),
   ]);
-  expect(results).toMatchObject([{ value: false }, { value: true }, { reason: rejected }, { reason: lost }]);
+  expect(results).toMatchObject([
+    { reason: taken },
+    { status: 'fulfilled' },
+    { reason: rejected },
+    { reason: lost },
+  ]);
   created.track('/stuck');
   const writes = answer(500, missing, ok);
   expect(await created.removeAll()).toEqual(['/stuck']);

@@ -106,6 +106,13 @@ describe('actors', () => {
 });
 
 describe('a patch', () => {
+  it('may have a time that is days away', async () => {
+    const { steps } = await resultOf(
+      timeline(['2s b patch warn, patch: { spec: { renewTime: $(now-2d) } }']),
+    );
+    expect(steps[0]?.outcome.reasons).toEqual(['RenewTimeSkewed', 'RenewTimeBackward']);
+  });
+
   const noRecord = '{ metadata: { annotations: { control-plane.alpha.kubernetes.io/leader: null } } }';
 
   it.each([

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 
 import { ProxyObstacle, requireIdentity } from '../../../../src/commands/test/live/proxied.ts';
 import type { Principal } from '../../../../src/commands/test/test-case.ts';
-import { withKubeClient } from '../../../../src/inspect/cluster/connect.ts';
+import { withKubeClient } from '../../../../src/inspect/cluster/reading/connect.ts';
 import { listen, pemOf, root, servingPair } from '../../../support/kube-client/company.ts';
 import { configFor, failure, startFakeApiServer } from '../../../support/kube-client/fake-api-server.ts';
 

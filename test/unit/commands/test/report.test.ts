@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { jsonReportOf } from '../../../../src/commands/test/report/json.ts';
 import { junitReportOf } from '../../../../src/commands/test/report/junit.ts';
-import { treeReportOf } from '../../../../src/commands/test/report/tree.ts';
+import { formatStepTime, treeReportOf } from '../../../../src/commands/test/report/tree.ts';
 import { runSuiteOffline } from '../../../../src/commands/test/offline/run.ts';
 import { createTextStyler } from '../../../../src/text/print/terminal.ts';
 import { clock, suiteOf, removeSuiteFiles } from '../../../support/commands/suites.ts';
@@ -154,3 +154,10 @@ describe('text of users', () => {
       'name="::notice::a&#10;::error::b&#13;::warning::c #&#35;[error]d',
     ));
 });
+
+it.each([
+  [0, '0s'],
+  [60_500, '1m0.5s'],
+  [5_400_000, '1h30m'],
+  [172_800_000, '2d'],
+])('a step at %i ms is at %s', (ms, text) => expect(formatStepTime(ms)).toBe(text));

@@ -63,6 +63,32 @@ tests:
     });
   });
 
+  it('counts days in every duration', () => {
+    const { tests } = suiteOf(`actors: { a: { clock: -1d, leaseDuration: 0.5d } }
+lock: { leaseDuration: 3d, start: { holder: a, renewed: 1d12h } }
+tests: [{ name: t, steps: [{ at: 3650d, actor: a, action: renew, leaseDuration: 2d, expect: allow }] }]`);
+    const dayMs = 86_400_000;
+    expect(tests[0]?.start).toMatchObject({ leaseDurationMs: 3 * dayMs, renewedMs: 1.5 * dayMs });
+    expect(tests[0]?.steps[0]).toMatchObject({
+      at: 3_650 * dayMs,
+      leaseDuration: 2 * dayMs,
+      actor: { clockMs: -dayMs, leaseDurationMs: dayMs / 2 },
+    });
+  });
+
+  it('takes no days in a policy, because a cluster would not', () =>
+    expect(faultsIn(`policies: [${policy('{ leaseDuration: { max: 2d } }')}]\n${oneStep(step)}`)).toEqual([
+      expect.stringMatching(/`2d`.*`48h`/),
+    ]));
+
+  it.each(['"90"', '90', '5x', '""', '500ms', '[15s]'])(
+    'has one error for the lease duration %s',
+    (given) => {
+      expect(faultsIn(oneStep(`{ actor: b, action: renew, leaseDuration: ${given} }`))).toHaveLength(1);
+      expect(faultsIn(`${oneStep(step)}\nlock: { leaseDuration: ${given} }`)).toHaveLength(1);
+    },
+  );
+
   it('takes policies from files and inline', () => {
     const file = put('p.yaml', policy('{}', 'local', 'LockPolicy'));
     const text = `${header}policies: [p.yaml, ${policy('{ enforcement: Warn }')}]\n${oneStep(step)}`;
@@ -93,11 +119,20 @@ describe('an error in a suite is reported with its line', () => {
     ],
     ['takeOver, expect: { dney: PrematureTakeover }', 'the field `dney` is not known; did you mean `deny`?'],
     ['takeover', '`action` does not take `takeover`; did you mean `takeOver`?'],
-    ['renew, at: 5', '`at` does not take `5`: give a string'],
-    ['renew, at: 5x', '`at` does not take `5x`: give numbers with units, such as `500ms`, `15s` or `1m30s`'],
+    ['renew, at: 5', '`at` does not take `5`: add a unit, as in `15s`'],
+    ['renew, at: "1.5"', '`at` does not take `1.5`: add a unit, as in `15s`'],
+    ['renew, leaseDuration: 15', '`leaseDuration` does not take `15`: add a unit, as in `15s`'],
+    [
+      'patch, patch: { metadata: { labels: { a: $(now-5) } } }',
+      '`$(now-5)` is not a time: give an offset with a sign and a unit, as in `$(now-20s)`',
+    ],
+    [
+      'renew, at: 5x',
+      '`at` does not take `5x`: give numbers with the units ms, s, m, h or d, such as `500ms`, `15s` or `1m30s`',
+    ],
     [
       'renew, leaseDuration: 500ms',
-      '`leaseDuration` does not take `500ms`: give whole seconds, minutes or hours, such as `15s`',
+      '`leaseDuration` does not take `500ms`: give whole seconds, such as `15s`',
     ],
     ['patch', '`patch` is missing: the JSON merge patch to send'],
     ['renew, patch: {}', '`patch` has no meaning for `renew`'],
@@ -119,6 +154,12 @@ describe('an error in a suite is reported with its line', () => {
     [`  - { name: t, steps: [${step}] }`, '7: the name `t` appears twice'],
     ['  - { name: u, steps: [] }', '7: `steps` is empty'],
     ['lock: { start: { transitions: -1 } }', '7: `transitions` does not take `-1`: give at least 0'],
+    [
+      'lock: { start: { transitions: "3" } }',
+      '7: `transitions` does not take `3`: give a number, without quotes',
+    ],
+    ['lock: { start: { renewed: 5 } }', '7: `renewed` does not take `5`: add a unit, as in `15s`'],
+    ['actors: { b: { clock: -20 } }', '7: `clock` does not take `-20`: add a unit, as in `+20s`'],
     ['polices: []', '7: the field `polices` is not known; did you mean `policies`?'],
     ['policies: [p.yml]', '7: `p.yml` cannot be read: there is no such file or folder'],
     [`policies: [${policy('{}')}, ${policy('{}')}]`, '7: the policy `clusterlockpolicy/p` appears twice'],
@@ -151,7 +192,7 @@ describe('an error in a suite is reported with its line', () => {
       (_, index) => `a${index + 1}: &a${index + 1} [${`*a${index},`.repeat(9)}]`,
     );
     expect(faultsIn(`a0: &a0 [x]\n${lines.join('\n')}\n`)).toEqual([
-      '1: excessive alias count indicates a resource exhaustion attack',
+      '1: the file has more than 1,200,000 values that come from aliases; use fewer of them',
     ]);
   });
 });

@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { renderTimelinePage } from '../../../../src/commands/review/drawing/html.ts';
 import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
 import { timeCoverageOf } from '../../../../src/features/summary/coverage.ts';
@@ -20,6 +19,7 @@ import { Cluster } from '../../../support/inspect/cluster.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
 import { rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { kubeconfigText } from '../../../support/kube-client/fake-api-server.ts';
+import { processIo } from '../../../../src/commands/cli/io.ts';
 
 const browser = await startChromium();
 const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -67,7 +67,7 @@ describe.skipIf(browser === null)('in Chromium', () => {
     // The missing file gives the page a caveat to show.
     const files = [join(folder, 'log'), join(folder, 'missing')];
     const options = { kubeconfig: join(folder, 'kubeconfig'), files, port };
-    return serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processReviewIo());
+    return serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processIo());
   }
 
   async function seriousFindings(): Promise<readonly unknown[]> {

@@ -7,8 +7,8 @@ import { setTimeout } from 'node:timers/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
-import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
+import { renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
+import { renderLockListPage } from '../../../../src/commands/ui/page.ts';
 import { describeWatch, periodToDraw, timelineToDraw } from '../../../../src/commands/ui/period.ts';
 import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
@@ -19,12 +19,18 @@ import { changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts
 import { Cluster } from '../../../support/inspect/cluster.ts';
 import { violationLogMessages } from '../../../../src/webhook/log/record.ts';
 import { patience } from '../../../support/patience.ts';
+import { processIo } from '../../../../src/commands/cli/io.ts';
 
 const leases = '/apis/coordination.k8s.io/v1/leases';
 const minutesAgo = (minutes: number): string => new Date(t0 - minutes * 60_000).toISOString();
 
+const current = { nowMs: t0, answeredMs: t0, currentForMs: 9_000 };
+
 const node = { kind: 'Lease', namespace: 'kube-node-lease', name: 'node-1' } as const;
 const scheduler = { kind: 'Lease', namespace: 'kube-system', name: 'kube-scheduler' } as const;
+
+/** Nobody renews the leases, so they must last as long as these tests. */
+const live = { durationS: 120 };
 
 let folder: string;
 let cluster: Cluster;
@@ -33,22 +39,30 @@ let served: RunningUiServer;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-ui-'));
   cluster = await Cluster.start();
+  // The page counts on from the API server's time. If that stood still, each answer would set the page's time back.
+  const began = performance.now();
+  cluster.time.nowMs = () => t0 + performance.now() - began;
   cluster.leases('team', {
-    orders: { holder: 'c-0', renewedAgoMs: 1_000 },
+    orders: { ...live, holder: 'c-0', renewedAgoMs: 1_000 },
     payments: { holder: '<b>p-0</b>', renewedAgoMs: 600_000 },
   });
   cluster.runElector('team');
   const others = Array.from({ length: 998 }, (_, index) =>
-    lease({ kind: 'Lease', namespace: `n${index % 100}`, name: `l${index}` }),
+    lease({ kind: 'Lease', namespace: `n${index % 100}`, name: `l${index}` }, live),
   );
-  cluster.lists.set(leases, [...cluster.lists.get(leases), ...others, lease(node), lease(scheduler)]);
+  cluster.lists.set(leases, [
+    ...cluster.lists.get(leases),
+    ...others,
+    lease(node, live),
+    lease(scheduler, live),
+  ]);
   const rejection = { reviewUid: 'review-1', wouldBeHolder: '<script>alert(1)</script>' };
   const log = [
     changeLine('00:00:01', 'a-0', null, { time: minutesAgo(35), namespace: 'old', name: 'removed' }),
     changeLine('00:00:00', 'a-0', 'c-0', { time: minutesAgo(30) }),
     changeLine('00:00:02', 'a-0', 'b-0', { time: minutesAgo(25), namespace: 'locktest-0123456789' }),
     rejectionLine('', { ...rejection, time: minutesAgo(20), holder: 'c-0' }),
-    rejectionLine('', { ...rejection, time: minutesAgo(10), reviewUid: 'review-2', name: 'deleted' }),
+    rejectionLine('', { ...rejection, time: minutesAgo(10), reviewUid: 'review-2', name: 'never-created' }),
     rejectionLine('', {
       ...rejection,
       time: minutesAgo(19),
@@ -59,7 +73,7 @@ beforeAll(async () => {
   await writeFile(join(folder, 'log'), `${log.join('\n')}\n`);
   await writeFile(join(folder, 'kubeconfig'), kubeconfigText(cluster.server.url, 'team'));
   served = await serve();
-  while (!(await get('/?problem=rejected')).body.includes('href="./lease/team/deleted'))
+  while (!(await get('/?problem=rejected')).body.includes('href="./lease/team/never-created'))
     await setTimeout(100);
 });
 
@@ -69,7 +83,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-function serve(files = [join(folder, 'log')], io = processReviewIo()): Promise<RunningUiServer> {
+function serve(files = [join(folder, 'log')], io = processIo()): Promise<RunningUiServer> {
   const options = { kubeconfig: join(folder, 'kubeconfig'), lockwardenNamespace: 'lockwarden-system' };
   return serveUi({ ...options, files, port: '0' }, io);
 }
@@ -89,11 +103,11 @@ describe('lockwarden ui', () => {
   it('shows many locks by pages, those with problems first', async () => {
     const { status, body } = await get('/');
     expect(status).toBe(200);
-    expect(body).toContain('<h1>1001 locks, 1 deleted, 1 with a problem</h1>');
+    expect(body).toContain('<h1>1001 locks, 1 absent, 1 with a problem</h1>');
     expect(body).toContain('problem=rejected">rejected <b>2</b>');
     expect(rows(body)).toHaveLength(50);
     expect(rows(body).slice(0, 3).toSorted()).toEqual([
-      '/lease/team/deleted',
+      '/lease/team/never-created',
       '/lease/team/orders',
       '/lease/team/payments',
     ]);
@@ -104,16 +118,16 @@ describe('lockwarden ui', () => {
   });
 
   it.each([
-    ['lock=team/', ['/lease/team/deleted', '/lease/team/orders', '/lease/team/payments']],
+    ['lock=team/', ['/lease/team/never-created', '/lease/team/orders', '/lease/team/payments']],
     ['holder=C-0', ['/lease/team/orders']],
     ['problem=excluded', ['/lease/kube-node-lease/node-1', '/lease/kube-system/kube-scheduler']],
-    ['problem=deleted', ['/lease/old/removed', '/lease/team/deleted']],
+    ['problem=absent', ['/lease/old/removed', '/lease/team/never-created']],
     ['lock=node-1', ['/lease/kube-node-lease/node-1']],
     ['lock=locktest', []],
-    ['holder=a-0&problem=rejected', ['/lease/team/deleted', '/lease/team/orders']],
+    ['holder=a-0&problem=rejected', ['/lease/team/never-created', '/lease/team/orders']],
     ['problem=expired', ['/lease/team/payments']],
     ['problem=recorded', ['/lease/team/orders']],
-    ['lock=team/&problem=rejected&for=15m', ['/lease/team/deleted']],
+    ['lock=team/&problem=rejected&for=15m', ['/lease/team/never-created']],
     ['lock=nothing', []],
   ])('filters by %s', async (query, expected) => {
     const found = rows((await get(`/?${query}`)).body).map((href) => href.replace(/\?.*/, ''));
@@ -143,7 +157,7 @@ describe('lockwarden ui', () => {
     const now = { holder: null, sinceMs: null, expiredMs: null };
     const locks = [{ lockKind: 'Lease', namespace: 'team', name: 'orders', row: null, entries, now }];
     const protection = { verdict: { answer: 'yes', sentence: '' }, lockedOut: [] } as const;
-    const content = { context: '', nowMs: t0, locks, protection, seen: [], caveats: [] };
+    const content = { context: '', ...current, locks, protection, seen: [], caveats: [] };
     expect(renderLockListPage(content, new URLSearchParams()).includes('no problems')).toBe(expected);
   });
 
@@ -153,7 +167,7 @@ describe('lockwarden ui', () => {
     const protection = { verdict: { answer: 'yes', sentence: '' }, lockedOut: [] } as const;
     const pageWith = (...caveats: string[]) =>
       renderLockListPage(
-        { context: '', nowMs: t0, locks, protection, seen: [], caveats },
+        { context: '', ...current, locks, protection, seen: [], caveats },
         new URLSearchParams('lock=orders'),
       );
     expect(pageWith()).toContain('no problems');
@@ -175,7 +189,7 @@ describe('lockwarden ui', () => {
     await expect.poll(() => bodyOf('?lock=orders'), patience).toContain('class="chips"><i class="stolen">');
     expect(await bodyOf('?problem=stolen')).toContain('<h1>1 lock, 1 with a problem</h1>');
     expect(await bodyOf('?lock=orders&for=15m')).not.toContain('stolen');
-    expect(await bodyOf('lease/team/orders')).toContain('stolen</i> by &lt;eve&gt; at ');
+    expect(await bodyOf('lease/team/orders')).toContain('stolen</i> by <bdi>&lt;eve&gt;</bdi> at ');
   });
 
   it('explains the mark of each outcome in its legend', async () => {
@@ -185,7 +199,7 @@ describe('lockwarden ui', () => {
 
   it('has as many rows behind each count as it says', async () => {
     const links = [...(await get('/')).body.matchAll(/href="([^"]+)"[^>]*>([\w -]+) <b>(\d+)</g)];
-    const names = ['overview', 'any problem', 'rejected', 'recorded', 'expired', 'excluded', 'deleted'];
+    const names = ['overview', 'any problem', 'rejected', 'recorded', 'expired', 'excluded', 'absent'];
     expect(links.map(([, , name]) => name)).toEqual(names);
     for (const [, href = '', name, count] of links) {
       const { body } = await get(href);
@@ -197,10 +211,17 @@ describe('lockwarden ui', () => {
   it.each([
     ['team/orders', 'not protected'],
     ['node-1', 'excluded'],
-    ['team/deleted', 'deleted'],
+    ['team/never-created', 'absent'],
   ])('calls %s %s', async (lock, label) =>
-    expect((await get(`/?lock=${lock}`)).body).toContain(`<span class="protection">${label}</span>`),
+    expect((await get(`/?lock=${lock}`)).body).toContain(
+      `data-expired="not known">${label}</live-claim></span>`,
+    ),
   );
+
+  it('does not claim that a lock was deleted if it knows only of a rejection', async () => {
+    const { body } = await get('/lease/team/never-created');
+    expect(body).toContain('This lock does not exist. It was deleted, or never created.');
+  });
 
   it.each([
     [[[600, 0]], [[60, -Infinity]], '11:50 UTC'],
@@ -237,23 +258,24 @@ describe('lockwarden ui', () => {
 
   it('explains a rejection beside the history of its lock', async () => {
     const { body } = await get('/lease/team/orders?refusal=review-1');
-    expect(body).toContain('Held by <b>c-0</b>');
+    expect(body).toContain('Held by <b><bdi>c-0</bdi></b>');
     expect(body).toContain('<h2>PrematureTakeover <small>rejected, ');
     expect(body).toContain('The write came from the pod <code>b-0</code>');
     expect(body).toContain('<a href="../../lease/team/orders?refusal=review-1#story"><g>');
-    expect(body).toMatch(/a-0<\/text>|a-0<title>/);
+    expect(body).toContain('<div class="lane"><span><bdi>a-0</bdi>');
   });
 
   it('draws a lock as free once its lease has expired', async () => {
-    const { body } = await get('/lease/team/payments');
-    expect(body).toContain('<i class="expired">expired</i>');
-    expect(body).toMatch(/<rect class="free open"[^>]*><title>\(nobody\)/);
+    const body = async (): Promise<string> => (await get('/lease/team/payments')).body;
+    expect(await body()).toContain('<i class="expired">expired</i>');
+    // Only the time that the page has watched is drawn, and it knows the API server's time to a second.
+    await expect.poll(body, patience).toMatch(/<rect class="free open"[^>]*><title>\(nobody\)/);
   });
 
   it('says at the top of each page that nothing protects the locks', async () => {
     for (const path of ['/', '/lease/team/orders'])
       expect((await get(path)).body).toMatch(
-        /<main>\n<section id="protection".*Not protected.*1000 not protected, 2 excluded/,
+        /<\/noscript>\n<section id="protection".*Not protected.*1000 not protected, 2 excluded/,
       );
   });
 
@@ -295,7 +317,7 @@ describe('lockwarden ui', () => {
     const now = { holder: null, sinceMs: null, expiredMs: null };
     const snapshot = {
       context: 'test',
-      nowMs: t0,
+      ...current,
       locks: [{ ...lock, now }],
       protection: {
         verdict: { answer: 'no', sentence: '<script>' } as const,
@@ -306,7 +328,7 @@ describe('lockwarden ui', () => {
     };
     const none = new URLSearchParams();
     for (const body of [
-      renderLockListPage(snapshot, new URLSearchParams('problem=deleted')),
+      renderLockListPage(snapshot, new URLSearchParams('problem=absent')),
       renderLockDetailPage(snapshot, '/%3Cscript%3E/team/orders', none) ?? '',
     ]) {
       expect(body).toContain('<small>&lt;script&gt; in team</small>');

@@ -39,12 +39,20 @@ describe('an installation with every component', () => {
     });
   });
 
+  it('takes along the bindings that an upgrade without pruning has left', async () => {
+    const cluster = installed();
+    for (const name of ['lockwarden-switch', 'lockwarden-guard'])
+      cluster.add('admissionregistration.k8s.io/v1', 'ValidatingAdmissionPolicyBinding', { name });
+    await cluster.uninstall();
+    expect(cluster.keys).toEqual(remains);
+  });
+
   it('goes in the order of the manual', async () => {
     const cluster = installed();
     await cluster.uninstall({ deletePolicies: true });
     const order = [
       webhook,
-      'ValidatingAdmissionPolicyBinding/lockwarden-switch',
+      'ValidatingAdmissionPolicyBinding/lockwarden-stand-in',
       'ClusterRole/lockwarden-failover',
       'ValidatingAdmissionPolicyBinding/lockwarden-release-only',
       `ServiceAccount/${home}/lockwarden`,

@@ -160,7 +160,8 @@ describe('the rejection says what was wrong, and what ends the wait', () => {
 });
 
 it('the manual lists the evidence in its order', () => {
-  const rows = readFileSync('docs/semantics.md', 'utf8').matchAll(/^\| ([a-z ]+) \|[^|]+\| (yes|no) \|$/gm);
+  const page = readFileSync('docs/reference/rules.md', 'utf8');
+  const rows = page.matchAll(/^\| ([a-z ]+) \|[^|]+\| (yes|no) \|$/gm);
   expect([...rows].map(([, name, answer]) => [name, answer === 'yes'])).toEqual(
     holderEvidence.map(({ name, isHolder }) => [name, isHolder]),
   );

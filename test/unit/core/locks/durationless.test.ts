@@ -9,6 +9,7 @@ import {
   mayBeDurationlessLock,
 } from '../../../../src/core/locks/durationless.ts';
 import { deadHolderReportsOf } from '../../../../src/core/locks/durationless-holders.ts';
+import { formatStep } from '../../../../src/text/print/advice.ts';
 import { durationless, objectIn, pod } from '../../../support/durationless.ts';
 import { lock, heldByA } from '../../../support/locks.ts';
 
@@ -71,7 +72,11 @@ describe('a lock without lease semantics', () => {
     expect(found?.holders).toEqual([{ identity, role: 'x', podName: null }]);
     const place = { kind: 'Lease', namespace: 'team', name: 'a' } as const;
     expect(
-      adviceForDeadHolder('Terraform or OpenTofu', { lock: place, identity, pod: place, end: 'deleted' }),
+      adviceForDeadHolder(
+        'Terraform or OpenTofu',
+        { lock: place, identity, pod: place, end: 'deleted' },
+        formatStep,
+      ),
     ).toMatch(/force-unlock LOCK_ID$/);
   });
 });
@@ -142,6 +147,6 @@ it('of several holders, only those are reported whose pod is known and has ended
     { pod: known, end: 'deleted' },
   ] as const;
   const holders = ends.map((each) => ({ identity: 'a-0', role: null, podName: 'a-0', ...each }));
-  const reports = deadHolderReportsOf({ lock, state: heldByA, program: 'Apache Camel', holders });
+  const reports = deadHolderReportsOf({ lock, state: heldByA, program: 'Apache Camel', holders }, formatStep);
   expect(reports.map(({ evidence }) => evidence)).toEqual(['the pod team/a-0 holds it, and is gone']);
 });

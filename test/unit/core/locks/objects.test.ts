@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   hasLeaderAnnotation,
@@ -262,7 +262,7 @@ describe('an admission request', () => {
       { numRuns: cases(1000) },
     ));
 
-  it('never throws for objects with fields of the wrong type', () => {
+  it('never throws for objects with fields of the wrong type', async () => {
     const odd = fc.oneof(fc.anything(), fc.constantFrom('a', 5, null, [], {}, '2026-03-01T12:00:00Z'));
     const near = fc.record({
       metadata: fc.record(
@@ -285,7 +285,7 @@ describe('an admission request', () => {
         { requiredKeys: [] },
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(near, near, (object, oldObject) => {
         expect(readLease(object).reading.kind).toBe('record');
         expect(['record', 'none', 'unreadable']).toContain(readAnnotatedLock(oldObject).reading.kind);

@@ -1,5 +1,5 @@
 /** The released record, against what the recorded clients write and need. `npm run trials -- clients` runs the clients themselves. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
@@ -153,7 +153,7 @@ describe('any annotation', () => {
     fc.constantFrom('', 'null', '{"holderIdentity":"a","holderIdentity":"b"}'),
   );
 
-  it('is released as a free record that its client can parse, and a second release changes nothing', () => {
+  it('is released as a free record that its client can parse, and a second release changes nothing', async () => {
     const property = fc.property(texts, fc.boolean(), (text, isOfJava) => {
       const object = {
         kind: 'ConfigMap',
@@ -179,7 +179,7 @@ describe('any annotation', () => {
       expect(after['data']).toEqual(object.data);
       expect(released(after, isOfJava)).toEqual(after);
     });
-    fc.assert(property, { numRuns: cases(400) });
+    await fc.assert(property, { numRuns: cases(400) });
   });
 });
 

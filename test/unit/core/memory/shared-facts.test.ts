@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Attribution } from '../../../../src/core/decision.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
@@ -54,7 +54,7 @@ const deletion: fc.Arbitrary<LockDeletionFact> = fc
     version: fc.integer({ min: 1, max: 4 }),
     attribution: fc.constantFrom('holder', 'system', 'other', 'unknown', 'presumed', 'suspected'),
     holderPod: fc.option(fc.constantFrom(podRef('a'), podRef('b'))),
-    spentBy: fc.integer({ min: 0, max: 3 }).map(serverMs),
+    expiredBy: fc.integer({ min: 0, max: 3 }).map(serverMs),
   })
   .map((each) => ({ ...deleted('other'), ...each, uid: `uid-${each.version}` }));
 const oneFact: fc.Arbitrary<SharedLockFacts> = fc.oneof(
@@ -102,10 +102,10 @@ describe('facts of one lock', () => {
       'unknown',
     );
     const spent = mergeSharedFacts(
-      at(deleted('other', { spentBy: serverMs(2) })),
-      at(deleted('other', { spentBy: serverMs(1) })),
+      at(deleted('other', { expiredBy: serverMs(2) })),
+      at(deleted('other', { expiredBy: serverMs(1) })),
     );
-    expect(spent.deleted?.spentBy).toBe(2);
+    expect(spent.deleted?.expiredBy).toBe(2);
   });
 
   it.each([
@@ -214,7 +214,7 @@ describe('the assertions of a term', () => {
 describe('the fact of a deletion', () => {
   it('contains the lease and the time at which it expires', () => {
     const fact = deletionFactOf(heldByA, 'other', podRef('a'), now);
-    expect(fact).toMatchObject({ uid: 'uid-1', version: 7, holderPod: podRef('a'), spentBy: t0 + 17_000 });
+    expect(fact).toMatchObject({ uid: 'uid-1', version: 7, holderPod: podRef('a'), expiredBy: t0 + 17_000 });
     const state = deletedStateOf(fact!);
     expect(lockRecordOf(state)).toMatchObject({
       holder: 'a',
@@ -228,7 +228,7 @@ describe('the fact of a deletion', () => {
 
   it('rounds that time up to whole milliseconds', () => {
     const between = { min: t0 + 0.1, max: t0 + 0.2 };
-    expect(deletionFactOf(heldByA, 'other', null, between)?.spentBy).toBe(t0 + 15_001);
+    expect(deletionFactOf(heldByA, 'other', null, between)?.expiredBy).toBe(t0 + 15_001);
   });
 
   it.each<[string, LockState]>([

@@ -4,7 +4,7 @@ import { decide } from '../../../../src/core/decide.ts';
 import { readJsonRecord } from '../../../../src/core/locks/json-record.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
-import { lostForm } from '../../../../src/core/rules/stripped-record.ts';
+import { spoiltFormat } from '../../../../src/core/rules/stripped-record.ts';
 import {
   entry,
   facts,
@@ -114,7 +114,7 @@ describe('a record that loses its form', () => {
   const broken = { ...go, renewTime: 'now' };
   const findingFor = (after: object, by: string, manager: string, known: Partial<KnownHolderPods>) => {
     const write = update(stateOf(go, 'app', t0), stateOf(after, manager, t0 + 2000), pod(by));
-    const { clause, atMost = 'Deny' } = lostForm(contextOf({ ...write, manager }, knowing(known))) ?? {};
+    const { clause, atMost = 'Deny' } = spoiltFormat(contextOf({ ...write, manager }, knowing(known))) ?? {};
     return [clause, atMost];
   };
 

@@ -1,5 +1,5 @@
 /**
- * Which clauses of docs/semantics.md can object to each kind of write. Every write of a small domain is decided under a policy that uses
+ * Which clauses of docs/reference/rules.md can object to each kind of write. Every write of a small domain is decided under a policy that uses
  * all rules, so a rule that is missing from a kind shows here, and so does one that does not belong to it.
  */
 import { expect, it } from 'vitest';
@@ -25,7 +25,7 @@ import {
   withEntries,
   type RecordOptions,
 } from '../../../support/locks.ts';
-import { askedBy } from '../../../../src/features/enforcing/requirements.ts';
+import { requiredReasonsOf } from '../../../../src/enforcing/requirements.ts';
 import { requirements } from '../../../../src/policy/values.ts';
 
 const now = t0 + 3_000;
@@ -125,4 +125,4 @@ it.each([
 });
 
 it('has a policy that turns on every requirement', () =>
-  expect(askedBy(demanding)).toEqual(requirements.map(({ reason }) => reason)));
+  expect(requiredReasonsOf(demanding)).toEqual(requirements.map(({ reason }) => reason)));

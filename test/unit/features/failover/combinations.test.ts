@@ -1,5 +1,5 @@
 /** Early releases with two locks, two fences or two stops at once. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { ReleaseLimiter } from '../../../../src/features/failover/release-limit.ts';
@@ -8,7 +8,7 @@ import type { LockFence } from '../../../../src/features/fences/api.ts';
 import { cases } from '../../../support/effort.ts';
 import { Bench, killed, orders, running } from './support/bench.ts';
 
-it('each lock has its own three releases in any ten minutes', () => {
+it('each lock has its own three releases in any ten minutes', async () => {
   const attempt = fc.record({ lock: fc.constantFrom('a', 'b'), pauseMinutes: fc.constantFrom(0, 1, 2, 4) });
   const property = fc.property(fc.array(attempt, { minLength: 20, maxLength: 40 }), (attempts) => {
     const limiter = new ReleaseLimiter();
@@ -24,7 +24,7 @@ it('each lock has its own three releases in any ten minutes', () => {
       released.push({ lock, minute });
     }
   });
-  fc.assert(property, { numRuns: cases(300) });
+  await fc.assert(property, { numRuns: cases(300) });
 });
 
 describe('the controller', () => {

@@ -8,7 +8,10 @@ import {
   type FailoverForecastInput,
 } from '../../../../src/features/failover/outlook.ts';
 import { ReleaseLimiter } from '../../../../src/features/failover/release-limit.ts';
-import { wasWronglyDeclaredDead, type LaterWrite } from '../../../../src/features/failover/self-check.ts';
+import {
+  wasWronglyDeclaredDead,
+  type LaterWrite,
+} from '../../../../src/features/failover/replica/self-check.ts';
 import {
   nextRhythm,
   renewalDeadlinesOf,

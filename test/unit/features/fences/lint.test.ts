@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { lintFences } from '../../../../src/features/fences/lint.ts';
+import { lintFenceManifests } from '../../../../src/features/fences/lint.ts';
+import { manifestsIn } from '../../../../src/text/input/manifests.ts';
 
 const fence = (
   name: string,
@@ -15,7 +16,7 @@ spec:
   writes: [{ resources: [configmaps]${rest} }]
 `;
 const find = (...texts: readonly string[]) =>
-  lintFences([{ name: 'fences.yaml', text: texts.join('---\n') }]).findings;
+  lintFenceManifests(manifestsIn([{ name: 'fences.yaml', text: texts.join('---\n') }])).findings;
 
 it('finds mistakes, with their places', () =>
   expect(find(fence('a', 'a'), fence('b', 'b', ', verbs: [get]'))).toMatchObject([

@@ -275,3 +275,28 @@ describe('a namespace selector', () => {
     ['kubernetes.io/metadata.name', 'prod'],
   ])('may have %s=%s', (key, value) => expect(selectorsWith(key, value).map(about).join('')).toBe(''));
 });
+
+describe('a namespace that a selector names too', () => {
+  const about = (lists: object, operator: string, values?: string[]): string => {
+    const matchExpressions = [{ key: 'kubernetes.io/metadata.name', operator, values }];
+    const match = { ...lists, namespaceSelector: { matchExpressions } };
+    return said(clusterPolicy(`match: ${JSON.stringify(match)}`));
+  };
+
+  it.each<Parameters<typeof about>>([
+    [{ namespaces: ['taem'] }, 'In', ['team']],
+    [{ namespaces: ['shop-*'] }, 'In', ['team']],
+    [{ namespaces: ['team'] }, 'NotIn', ['team']],
+    [{ namespaces: ['team'] }, 'DoesNotExist'],
+    [{ excludeNamespaces: ['te*'] }, 'In', ['team']],
+  ])('selects nothing with %j and %s', (...given) =>
+    expect(about(...given)).toContain('ImpossibleLabel: no namespace that the rest of `match` allows'),
+  );
+
+  it.each<Parameters<typeof about>>([
+    [{ namespaces: ['team'] }, 'Exists'],
+    [{ namespaces: ['team', 'shop'] }, 'In', ['team']],
+    [{ namespaces: ['te*'] }, 'In', ['shop', 'team']],
+    [{ namespaces: ['team*'] }, 'NotIn', ['team']],
+  ])('is selected with %j and %s', (...given) => expect(about(...given)).toBe(''));
+});

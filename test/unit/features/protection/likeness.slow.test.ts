@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PodRef } from '../../../../src/core/facts.ts';
 import { nextLockMemory } from '../../../../src/core/memory/lock-memory.ts';
@@ -92,9 +92,9 @@ const likeness = (target: TheftTarget, settings: Settings) =>
   likenessOf(withLastHolder(target), settings, likeliestThiefOf(target, settings));
 
 describe('like locks', () => {
-  it('have the protection that a trial of their own finds', () => {
+  it('have the protection that a trial of their own finds', async () => {
     const likenesses = new Set<string | null>();
-    fc.assert(
+    await fc.assert(
       fc.property(targets, fc.constantFrom(...someSettings), (target, settings) => {
         likenesses.add(likeness(target, settings));
         // Nothing has been tried with a copy of the settings.

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
-import { assessCluster, type ProtectionVerdict } from '../../../../src/inspect/cluster/assessment.ts';
+import { assessCluster, type ProtectionVerdict } from '../../../../src/inspect/cluster/checks/assessment.ts';
 import { emptyLockRecord, type LockRecord, type LockRef, type LockState } from '../../../../src/core/lock.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';

@@ -7,7 +7,7 @@ const own = 'lockwarden-system';
 const [rule] = confining.spec!.matchResources!.resourceRules!;
 
 it('the bindings of the manifests are not taken for edited ones', () =>
-  expect(shippedBindings.map((each) => editedFieldOf(each, own))).toEqual([null, null, null, null]));
+  expect(shippedBindings.map((each) => editedFieldOf(each, own))).toEqual([null, null]));
 
 it.each([
   { apiGroups: ['apps'] },

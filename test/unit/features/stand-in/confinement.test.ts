@@ -1,19 +1,22 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { AdmissionPolicyBinding } from '../../../../src/kube-client/objects.ts';
 import type { KubeRequest, KubeClient } from '../../../../src/kube-client/client.ts';
-import { KubeError } from '../../../../src/kube-client/errors.ts';
+import { KubeError, kubeErrorFromStatus } from '../../../../src/kube-client/errors.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { checkConfinement, limitsName } from '../../../../src/features/stand-in/confinement.ts';
-import { ConfinementChecker } from '../../../../src/features/stand-in/confinement-check.ts';
+import { ConfinementChecker } from '../../../../src/features/stand-in/replica/confinement-check.ts';
 import { admissionObjectPathOf } from '../../../support/paths.ts';
+import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { shippedBindings, confining, matching, except } from './shipped.ts';
 import { configure, logger, renewFixture, termOf, time } from '../../webhook/fixture.ts';
 
 beforeEach(renewFixture);
 
 interface Account {
-  /** Replaces the binding lockwarden-stand-in of the manifests. */
+  /** It is stored beside the bindings of the manifests, or in place of the one with its name. */
   readonly binding?: AdmissionPolicyBinding;
+  /** The answer to the read of any other binding. */
+  readonly missingStatus?: 403 | 404;
   readonly mayUpdateBindings?: boolean;
   /** Why the dry run of a ConfigMap fails. Null if it passes. */
   readonly rejection?: string | null;
@@ -22,12 +25,18 @@ interface Account {
 /** The client of an account that may update the stand-in's policies. */
 function clientOf({
   binding = confining,
+  missingStatus = 404,
   mayUpdateBindings = false,
   rejection = `policy '${limitsName}' denied it`,
 }: Account): KubeClient {
   const stored = new Map([...shippedBindings, binding].map((each) => [admissionObjectPathOf(each), each]));
   const answer = ({ method, path, body }: KubeRequest): unknown => {
-    if (method === 'GET') return stored.get(path);
+    if (method === 'GET' && stored.has(path)) return stored.get(path);
+    if (method === 'GET')
+      throw kubeErrorFromStatus(
+        missingStatus,
+        failure(missingStatus, missingStatus === 404 ? 'NotFound' : 'Forbidden'),
+      );
     if (path.endsWith('/configmaps') && rejection === null) return {};
     if (path.endsWith('/configmaps')) throw new KubeError('invalid', rejection ?? '');
     const { verb, resource } = objectAt(body, 'spec', 'resourceAttributes');
@@ -47,6 +56,24 @@ const stateOf = async (account: Account) => (await checkConfinement(clientOf(acc
 
 const [rule] = confining.spec!.matchResources!.resourceRules!;
 const excluding = (name: string) => matching({ namespaceSelector: { matchExpressions: [except(name)] } });
+
+/** A binding with the name of a policy, which an upgrade without pruning leaves. */
+const leftOver = (policyName: string) => ({
+  ...confining,
+  metadata: { name: 'lockwarden-switch' },
+  spec: { policyName, validationActions: ['Deny'] },
+});
+
+it.each([
+  ['lockwarden-switch', 'Unconfined'],
+  ['lockwarden-guard', 'Unconfined'],
+  ['lockwarden-retired', 'Confined'],
+])('with a left-over binding of the policy %s, an account is %s', async (policyName, state) =>
+  expect(await stateOf({ binding: leftOver(policyName) })).toBe(state),
+);
+
+it('an account that may not look for left-over bindings is not called confined', () =>
+  expect(stateOf({ missingStatus: 403 })).rejects.toMatchObject({ kind: 'forbidden' }));
 
 it('an account is confined by the bindings of the manifests', async () =>
   expect(await stateOf({})).toBe('Confined'));

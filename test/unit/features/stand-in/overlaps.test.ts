@@ -1,5 +1,5 @@
 /** Overlapping patterns must not make the stand-in stricter than the policies, or remove it from a lock under a floor. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../../src/features/stand-in/scope.ts';
@@ -109,7 +109,7 @@ const longer = (names: readonly string[]) =>
   names.flatMap((name) => Array.from('abx', (char) => name + char));
 const names = longer(['', ...longer(['', ...longer([''])])]);
 
-it('holds for generated policies', () => {
+it('holds for generated policies', async () => {
   let covered = 0;
   const property = fc.property(worlds, ({ ofCluster, ofTeam }) => {
     const inherited = ofCluster.map((spec, index) => cluster(`c${index}`, spec));
@@ -138,6 +138,6 @@ it('holds for generated policies', () => {
     expect(names.filter(isWrong)).toEqual([]);
   });
   const numRuns = cases(400);
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
   expect(covered).toBeGreaterThan((numRuns * names.length) / 2);
 });

@@ -35,11 +35,12 @@ const specOf = (object: JsonObject): JsonObject => objectAt(object, 'spec');
 const isBinding = (object: JsonObject): boolean => textAt(object, 'kind').endsWith('Binding');
 
 describe.each(variants)('the objects %s', (_, objects) => {
-  it('are two policies and two bindings of the same names, policies first', () => {
+  it('are two policies and their two bindings, policies first', () => {
     const names = Object.values(standInPolicyNames);
     expect(objects.map(kindSlashNameOf)).toEqual([
       ...names.map((name) => `validatingadmissionpolicy/${name}`),
-      ...names.map((name) => `validatingadmissionpolicybinding/${name}`),
+      'validatingadmissionpolicybinding/lockwarden-stand-in',
+      'validatingadmissionpolicybinding/lockwarden-heartbeat',
     ]);
     for (const object of objects)
       expect(admissionObjectPathOf(object).startsWith(`${admissionCollectionPathOf(object)}/`)).toBe(true);
@@ -59,10 +60,7 @@ describe.each(variants)('the objects %s', (_, objects) => {
       namespace: ownNamespace,
       parameterNotFoundAction: 'Allow',
     };
-    // Kubernetes 1.37 reads a missing parameter again for each write, so inert bindings have none.
-    expect(refs.filter((ref) => ref !== undefined)).toEqual(
-      objectsValidateNothing(objects) ? [] : [guardLease],
-    );
+    expect(refs.filter((ref) => ref !== undefined)).toEqual([guardLease]);
   });
 
   it('fail open, and reject with 403', () => {
@@ -104,6 +102,17 @@ describe('the stand-in', () => {
     }
   });
 
+  it('is bound in kube-system only if a policy covers that namespace', () => {
+    const sparedBy = (objects: readonly JsonObject[]) =>
+      objects.filter(isBinding).map((each) => {
+        const [term] = listAt(each, 'spec', 'matchResources', 'namespaceSelector', 'matchExpressions');
+        return listAt(term, 'values').join();
+      });
+    const covering = objectsOf({ match: { namespaces: ['kube-system'] } });
+    expect(sparedBy(objectsOf())).toEqual(['kube-node-lease,kube-system', 'kube-node-lease,kube-system']);
+    expect(sparedBy(covering)).toEqual(['kube-node-lease', 'kube-node-lease']);
+  });
+
   it('reads the heartbeat for all that the webhook rejects only while a lease is live', () => {
     const [locks] = objectsOf();
     const spec = specOf(locks ?? {});
@@ -132,19 +141,9 @@ describe('the stand-in', () => {
 });
 
 describe('manifests/base/stand-in.yaml', () =>
-  it('has the inert policies, and before them the confining bindings and the retired ones', () => {
+  it('has the inert policies, and before them their bindings', () => {
     const installed = parseAllDocuments(read('manifests/base/stand-in.yaml')).map(
       (document) => document.toJS() as JsonObject,
     );
-    expect(installed.slice(4)).toEqual(noOpStandInObjects.slice(0, 2).toReversed());
-    expect(
-      installed
-        .slice(0, 4)
-        .map((each) => [textAt(each, 'metadata', 'name'), textAt(each, 'spec', 'policyName')]),
-    ).toEqual([
-      ['lockwarden-heartbeat', 'lockwarden-guard'],
-      ['lockwarden-stand-in', 'lockwarden-switch'],
-      ['lockwarden-guard', 'lockwarden-retired'],
-      ['lockwarden-switch', 'lockwarden-retired'],
-    ]);
+    expect(installed).toEqual(noOpStandInObjects.toReversed());
   }));

@@ -1,7 +1,6 @@
 /** Which locks the stand-in covers, and on which terms. */
 import { describe, expect, it } from 'vitest';
 import { installedStandInScope, standInTheftObjects } from '../../../../src/features/stand-in/installed.ts';
-import { standInPolicyNames } from '../../../../src/webhook/replica/names.ts';
 import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
@@ -127,8 +126,8 @@ describe('the terms of a namespace', () => {
 });
 
 const installed = (scope: StandInScope) =>
-  standInObjects({ scope, ownNamespace, username: 'lockwarden' }).filter(
-    (each) => metadataNameOf(each) === standInPolicyNames.locks,
+  standInObjects({ scope, ownNamespace, username: 'lockwarden' }).filter((each) =>
+    standInTheftObjects.map(metadataNameOf).includes(metadataNameOf(each)),
   );
 
 describe('the settings of one lock', () => {
@@ -180,7 +179,7 @@ it('reads no scope from objects that reject nothing', () => {
     expect(installedStandInScope(objects, ownNamespace)).toBeNull();
 });
 
-it('claims no check of releases for the stand-in of an earlier version', () => {
+it('claims no check of releases for a printed stand-in that lacks it', () => {
   const [policy = {}, binding = {}] = installed(scopeWith());
   const variables = listAt(policy, 'spec', 'variables').filter(
     (each) => textAt(each, 'name') !== 'isStranger',

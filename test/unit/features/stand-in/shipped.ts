@@ -1,9 +1,9 @@
 /** The stand-in's bindings as the manifests have them, and with edits. */
 import type { AdmissionBindingSpec, AdmissionPolicyBinding } from '../../../../src/kube-client/objects.ts';
 import { isBinding, metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import { shippedStandInObjects } from '../../../../tools/admission.ts';
+import { noOpStandInObjects } from '../../../../src/features/stand-in/policies.ts';
 
-export const shippedBindings = shippedStandInObjects.filter(isBinding);
+export const shippedBindings = noOpStandInObjects.filter(isBinding);
 
 export const confining = shippedBindings.find((each) => metadataNameOf(each) === 'lockwarden-stand-in')!;
 

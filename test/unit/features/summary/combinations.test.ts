@@ -1,7 +1,7 @@
 /** Several periods, gaps and batches at once, compared with a count of single minutes and writes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { mergeBatch } from '../../../../src/features/summary/batch.ts';
+import { mergeBatch } from '../../../../src/features/summary/replica/batch.ts';
 import {
   timeCoverageOf,
   withUnseen,
@@ -11,7 +11,7 @@ import {
 } from '../../../../src/features/summary/coverage.ts';
 import { notedGaps } from '../../../../src/features/summary/notes.ts';
 import { emptySummary, type ActivitySummary } from '../../../../src/features/summary/summary.ts';
-import { SummaryBuffer } from '../../../../src/features/summary/unsaved.ts';
+import { SummaryBuffer } from '../../../../src/features/summary/replica/unsaved.ts';
 import { cases } from '../../../support/effort.ts';
 import { record } from '../../../support/webhook/log-records.ts';
 
@@ -51,21 +51,21 @@ function expectedWord(minute: number, isRecorded: boolean, lost: readonly Covera
   return gravestFirst.find((each) => causes.includes(each)) ?? 'seen';
 }
 
-it('a minute is seen if any record covers it and no gap does, and otherwise has its gravest cause', () => {
+it('a minute is seen if any record covers it and no gap does, and otherwise has its gravest cause', async () => {
   const property = fc.property(periods, gaps, (seen, lost) => {
     const expected = minutes.map((minute) => expectedWord(minute, minutesIn(seen).includes(minute), lost));
     expect(wordsOf(timeCoverageOf(asked, seen, lost))).toEqual(expected);
   });
-  fc.assert(property, { numRuns: cases(1_000) });
+  await fc.assert(property, { numRuns: cases(1_000) });
 });
 
-it('periods that count as not seen leave the other gaps their causes', () => {
+it('periods that count as not seen leave the other gaps their causes', async () => {
   const property = fc.property(periods, gaps, periods, (seen, lost, unseen) => {
     const recorded = minutesIn(seen).filter((minute) => !minutesIn(unseen).includes(minute));
     const expected = minutes.map((minute) => expectedWord(minute, recorded.includes(minute), lost));
     expect(wordsOf(withUnseen(timeCoverageOf(asked, seen, lost), unseen))).toEqual(expected);
   });
-  fc.assert(property, { numRuns: cases(1_000) });
+  await fc.assert(property, { numRuns: cases(1_000) });
 });
 
 const namespaces = ['shop', 'team'];
@@ -113,7 +113,7 @@ function summaryOf(all: readonly Observations[]): ActivitySummary {
   return summary;
 }
 
-it('the summary has each write once, and every period, from the batches of two replicas', () => {
+it('the summary has each write once, and every period, from the batches of two replicas', async () => {
   const total = (rows: readonly { tally: readonly (readonly number[])[] }[]): number =>
     rows.flatMap(({ tally }) => tally).reduce((sum, [, , count = 0]) => sum + count, 0);
   const property = fc.property(fc.array(observations, { minLength: 2, maxLength: 5 }), (all) => {
@@ -134,5 +134,5 @@ it('the summary has each write once, and every period, from the batches of two r
       expect(minutesIn(found)).toEqual(minutesIn(given.map((each) => each.period)));
     }
   });
-  fc.assert(property, { numRuns: cases(400) });
+  await fc.assert(property, { numRuns: cases(400) });
 });

@@ -1,11 +1,11 @@
 /** The summary in the cluster: what it keeps, and whose rows give way. */
 import { describe, expect, it } from 'vitest';
-import { newLoss, type LockLoss } from '../../../../src/features/diagnosis/evidence.ts';
+import { newLoss, type LockLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
-import { mergeBatch, type SummaryBatch } from '../../../../src/features/summary/batch.ts';
+import { mergeBatch, type SummaryBatch } from '../../../../src/features/summary/replica/batch.ts';
 import { coverageOfCluster } from '../../../../src/inspect/logs/coverage.ts';
 import { mergeTallies } from '../../../../src/features/summary/tally.ts';
-import { SummaryBuffer } from '../../../../src/features/summary/unsaved.ts';
+import { SummaryBuffer } from '../../../../src/features/summary/replica/unsaved.ts';
 import {
   emptySummary,
   parseSummary,

@@ -13,7 +13,9 @@ const { webhooks, store } = suiteOf(`policies:
   - ${policy('{ match: { namespaces: [inspected] }, inspectRenewals: true }', 'inspecting')}
   - ${policy('{ match: { namespaces: [closed] }, failurePolicy: Fail }', 'closed')}
 namespaces: [{ name: inspected }, { name: closed }]
-tests: [{ name: t, steps: [{ actor: a, action: acquire, expect: allow }] }]
+tests:
+  - { name: a, lock: { namespace: inspected }, steps: [{ actor: a, action: acquire, expect: allow }] }
+  - { name: b, lock: { namespace: closed }, steps: [{ actor: a, action: acquire, expect: allow }] }
 `);
 
 function lease(second: number, changes: JsonObject = {}): JsonObject {

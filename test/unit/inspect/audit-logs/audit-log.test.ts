@@ -1,6 +1,6 @@
 /** Lines in the API server's own layout take a short way. Nothing may depend on which way a line took. */
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { fenceRejectionSuffix } from '../../../../src/features/fences/expressions.ts';
 import {
@@ -93,14 +93,9 @@ describe('the short way', () => {
   it('gives the same events, counts and caveats as the tolerant reader', async () => {
     const filters = fc.constantFrom(lockEventFilter, auditFilterForUser('eve'));
     const logs = fc.array(lines, { maxLength: 30, size: 'max' });
-    const property = fc.asyncProperty(
-      logs,
-      filters,
-      fc.constantFrom('\n', '\r\n'),
-      async (log, filter, end) => {
-        expect(await read(log.join(end), filter)).toEqual(await readTolerantly(log.join(end), filter));
-      },
-    );
+    const property = fc.property(logs, filters, fc.constantFrom('\n', '\r\n'), async (log, filter, end) => {
+      expect(await read(log.join(end), filter)).toEqual(await readTolerantly(log.join(end), filter));
+    });
     await fc.assert(property, { numRuns: cases(200) });
   });
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
 import { lockEventFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
@@ -72,7 +72,7 @@ describe('a streamed log', () => {
     });
     // Each file is one batch, so many small files make lines wait for later batches.
     const logs = fc.array(fc.array(event, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 10 });
-    const property = fc.asyncProperty(logs, async (log) => {
+    const property = fc.property(logs, async (log) => {
       const texts = log.map((file, index) =>
         linesOf(
           file.flatMap(({ of, lateMs, level, isCopied }) => {

@@ -1,5 +1,5 @@
 /** `replay` takes a short way for routine renewals. Nothing may depend on which way a write took. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PastWriteChecker } from '../../../../src/inspect/past-writes/past-write-checker.ts';
 import { writesOf, type RecordedWrite } from '../../../support/recordings.ts';
@@ -121,7 +121,7 @@ describe('the short and the full way give the same result', () => {
   it.each([
     ['the defaults', ''],
     ['a policy that inspects renewals', clusterPolicy('profile: Strict, inspectRenewals: true')],
-  ])('for any writes under %s', (_, policy) => {
+  ])('for any writes under %s', async (_, policy) => {
     const steps = fc.array(
       fc.oneof({ arbitrary: fc.constant({}), weight: 3 }, fc.constantFrom(...deviations)),
       {
@@ -129,7 +129,7 @@ describe('the short and the full way give the same result', () => {
         maxLength: 30,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (each) => void compareWays(logOf([{}, {}, ...each]), policy)),
       { numRuns: cases(25) },
     );

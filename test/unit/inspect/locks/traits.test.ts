@@ -26,22 +26,22 @@ describe('the clock offset', () => {
   it('is narrowed by renewals that agree, and starts again with another holder', () => {
     const offset = new ClockOffsetEstimator();
     expect(offset.bounds()).toBeNull();
-    offset.renewed('a', { min: 0, max: 1_000 });
-    offset.renewed('a', { min: 600, max: 1_600 });
+    offset.renewed('a', { min: 0, max: 1_000 }, 2_000);
+    offset.renewed('a', { min: 600, max: 1_600 }, 4_000);
     expect(offset.bounds()).toEqual({ min: 600, max: 1_000 });
-    offset.renewed('b', { min: -5_000, max: -4_000 });
+    offset.renewed('b', { min: -5_000, max: -4_000 }, 6_000);
     expect(offset.bounds()).toEqual({ min: -5_000, max: -4_000 });
   });
 
   it('is not moved by one slow request, and follows a clock that was set', () => {
     const offset = new ClockOffsetEstimator();
-    offset.renewed('a', { min: 0, max: 1_000 });
-    offset.renewed('a', { min: -5_000, max: -4_000 });
+    offset.renewed('a', { min: 0, max: 1_000 }, 8_000);
+    offset.renewed('a', { min: -5_000, max: -4_000 }, 10_000);
     expect(offset.bounds()).toEqual({ min: -5_000, max: 1_000 });
-    offset.renewed('a', { min: 0, max: 900 });
+    offset.renewed('a', { min: 0, max: 900 }, 12_000);
     expect(offset.bounds()).toEqual({ min: 0, max: 900 });
-    offset.renewed('a', { min: 60_000, max: 61_000 });
-    offset.renewed('a', { min: 60_100, max: 61_100 });
+    offset.renewed('a', { min: 60_000, max: 61_000 }, 14_000);
+    offset.renewed('a', { min: 60_100, max: 61_100 }, 16_000);
     expect(offset.bounds()).toEqual({ min: 60_100, max: 61_000 });
   });
 });

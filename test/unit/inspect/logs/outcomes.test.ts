@@ -3,9 +3,9 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { runReviewShowCommand } from '../../../../src/commands/review/show.ts';
 import { runReviewTimelineCommand } from '../../../../src/commands/review/timeline.ts';
-import { emptyEvidence, newLoss, type LockLoss } from '../../../../src/features/diagnosis/evidence.ts';
-import { leaderLostLogMessage } from '../../../../src/features/diagnosis/incident-record.ts';
-import { mergeLosses } from '../../../../src/features/diagnosis/merge.ts';
+import { emptyEvidence, newLoss, type LockLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { leaderLostLogMessage } from '../../../../src/diagnosis/incidents/incident-record.ts';
+import { mergeLosses } from '../../../../src/diagnosis/evidence/merge.ts';
 import { addStoredChanges, readLogAsEvidence } from '../../../../src/inspect/logs/log-evidence.ts';
 import type { LockTimeline } from '../../../../src/inspect/logs/timeline.ts';
 import { fakeIo, sources } from '../../../support/commands/review.ts';
@@ -58,11 +58,13 @@ async function read(...later: readonly string[]) {
     evidence,
     logs.flatMap(({ changes }) => changes),
   );
-  const { spans } = JSON.parse(timeline.written.out) as LockTimeline;
+  const drawn = JSON.parse(timeline.written.out) as LockTimeline;
+  const { spans } = drawn;
   return {
     holders: [...new Set(spans.flatMap(({ holder }) => holder ?? []))],
     last: spans.at(-1)?.kind,
-    texts: [timeline.written.out, story.written.out, JSON.stringify(mergeLosses(evidence))],
+    // The key `log` is a copy of the input, and no conclusion.
+    texts: [JSON.stringify({ ...drawn, log: [] }), story.written.out, JSON.stringify(mergeLosses(evidence))],
   };
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
-import { leaderLostLogMessage } from '../../../../src/features/diagnosis/incident-record.ts';
+import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { leaderLostLogMessage } from '../../../../src/diagnosis/incidents/incident-record.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
@@ -16,7 +16,7 @@ function spansWithout(unseen: readonly (readonly [string, string])[], ...lines: 
   const entries = records.filter((each) => each.kind === 'change' || each.kind === 'rejection');
   const observed = records.flatMap((each) => (each.kind === 'incident' ? [each.observed] : []));
   const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' } as const;
-  const { spans } = lockTimelineOf(lock, entries, undefined, undefined, observed, gaps);
+  const { spans } = lockTimelineOf(lock, entries, { losses: observed, gaps });
   const time = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
   const texts = spans.map(
     ({ kind, holder, fromMs, toMs, isFromKnown, isToKnown }) =>
@@ -149,7 +149,7 @@ describe('the timeline of a lock', () => {
 
   it('takes the holder from a rejection, unless the lock was deleted', () => {
     expect(spansOf(rejectionLine('03:01:00'))).toBe('(03:00:45 a-0 03:01:15)');
-    expect(spansOf(rejectionLine('03:01:00', { rule: 'C3' }))).toBe('');
+    expect(spansOf(rejectionLine('03:01:00', { rule: 'C3' }))).toBe('(03:00:45 unknown 03:01:15)');
   });
 
   it('counts a takeover that was only warned about as one change', () => {

@@ -1,21 +1,21 @@
 /** Snapshots of a cluster in which lockwarden runs and enforces, unless a test says otherwise. */
 import type { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
-import type { HealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
-import type { ObjectRead } from '../../../../src/inspect/cluster/installation.ts';
-import { PodIndex } from '../../../../src/inspect/cluster/pods/pod-index.ts';
+import { PodIndex } from '../../../../src/inspect/cluster/snapshot/pods/pod-index.ts';
 import {
   emptyLockContext,
   noFindingEvidence,
   withHealth,
   type LockContext,
   type ClusterSnapshot,
-} from '../../../../src/inspect/cluster/snapshot.ts';
+} from '../../../../src/inspect/cluster/snapshot/snapshot.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
 import { ownNamespace, proof, standIn } from '../../../support/inspect/installed.ts';
+import type { ObjectRead } from '../../../../src/inspect/cluster/snapshot/object-read.ts';
+import type { HealthObjects } from '../../../../src/inspect/cluster/snapshot/own-objects.ts';
 
 export const found = (object: object): ObjectRead<JsonObject> => ({
   kind: 'found',
@@ -42,7 +42,7 @@ export function snapshotWith(given: Given): ClusterSnapshot {
     ownNamespace,
     locks,
     seenAt: { Lease: at, ConfigMap: at, Endpoints: at },
-    hasAllLocks: true,
+    lockList: { kind: 'complete' } as const,
     pods,
     arePodsCurrent: true,
     context: { ...emptyLockContext(store), ...given.context },
@@ -63,7 +63,7 @@ export function snapshotWith(given: Given): ClusterSnapshot {
     installations: null,
     canary: null,
     canaryWarnings: [],
-    ownFindings: null,
+    apiServerCheck: null,
     foundFailures: [],
     limits: [],
     ...given.objects,

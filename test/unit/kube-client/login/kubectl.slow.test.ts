@@ -12,7 +12,7 @@ import { KubeConfig } from '@kubernetes/client-node';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 import { pinCluster } from '../../../../src/commands/install/kubectl.ts';
-import { withKubeClient } from '../../../../src/inspect/cluster/connect.ts';
+import { withKubeClient } from '../../../../src/inspect/cluster/reading/connect.ts';
 import { kubeConfigWithToken } from '../../../../src/kube-client/login/identity.ts';
 import { loadKubeconfig, requireUnpipedKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { openPortForward } from '../../../../src/kube-client/port-forward.ts';

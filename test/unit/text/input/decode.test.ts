@@ -7,18 +7,17 @@ import { decodeStream, wholeFileBytesMax, decodeText } from '../../../../src/tex
 const original = '{"a":"é"}\n{"b":2}\n';
 const utf8 = Buffer.from(original);
 const utf16 = Buffer.from(original, 'utf16le');
+const fromPowerShell = Buffer.concat([Buffer.from([0xff, 0xfe]), utf16]);
 const bigEndian = Buffer.from(utf16).swap16();
 
 const forms: Readonly<Record<string, Buffer>> = {
   'UTF-8': utf8,
   'UTF-8 with a mark': Buffer.concat([Buffer.from([0xef, 0xbb, 0xbf]), utf8]),
-  'UTF-16 with a mark': Buffer.concat([Buffer.from([0xff, 0xfe]), utf16]),
-  'UTF-16 without a mark': utf16,
+  'UTF-16 with a mark': fromPowerShell,
   'big-endian UTF-16 with a mark': Buffer.concat([Buffer.from([0xfe, 0xff]), bigEndian]),
-  'big-endian UTF-16 without a mark': bigEndian,
   gzip: gzipSync(utf8),
   'two gzip files, concatenated': Buffer.concat([gzipSync('{"a":"é"}\n'), gzipSync('{"b":2}\n')]),
-  'gzip of UTF-16': gzipSync(utf16),
+  'gzip of UTF-16': gzipSync(fromPowerShell),
   zstd: zstdCompressSync(utf8),
   'two zstd files, concatenated': Buffer.concat([
     zstdCompressSync('{"a":"é"}\n'),
@@ -46,6 +45,16 @@ describe('a file', () => {
   ])('that is %s is rejected', async (what, bytes) => {
     expect(() => decodeText(bytes)).toThrow(`it is ${what}; unpack it first`);
     await expect(text(decodeStream(pieces(bytes, 1_000)))).rejects.toThrow(what);
+  });
+
+  it.each([utf16, bigEndian])('in UTF-16 without a mark is rejected (%#)', async (bytes) => {
+    expect(() => decodeText(bytes)).toThrow('UTF-16 without a byte-order mark; save it as UTF-8');
+    await expect(text(decodeStream(pieces(bytes, 1)))).rejects.toThrow('UTF-16 without a byte-order mark');
+  });
+
+  it('that is a log may begin with zeros, and have lines in Latin-1', async () => {
+    const bytes = Buffer.from('\0\0é\r\nb\n', 'latin1');
+    expect(await text(decodeStream(pieces(bytes, 1)))).toBe('\0\0\ufffd\r\nb\n');
   });
 
   it('in another encoding is rejected', () => {

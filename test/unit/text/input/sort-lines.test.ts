@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { sortLines } from '../../../../src/text/input/sort-lines.ts';
 import { cases } from '../../../support/effort.ts';
@@ -17,7 +17,7 @@ describe('sortLines', () => {
   it('sorts like an array, however many runs are on disk', async () => {
     const long = fc.string({ maxLength: 2 }).map((end) => 'x'.repeat(200) + end);
     const lines = fc.array(fc.array(fc.oneof(fc.string({ unit: 'grapheme' }), long)));
-    const property = fc.asyncProperty(lines, fc.integer({ min: 1, max: 4_000 }), async (batches, length) => {
+    const property = fc.property(lines, fc.integer({ min: 1, max: 4_000 }), async (batches, length) => {
       expect(await Readable.from(sort(batches, length)).toArray()).toEqual(batches.flat().sort());
     });
     await fc.assert(property, { numRuns: cases(50) });

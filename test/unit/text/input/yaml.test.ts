@@ -1,10 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import {
-  yamlFaultsMax,
-  readYaml,
-  type YamlFault,
-  type YamlDocument,
-} from '../../../../src/text/input/yaml.ts';
+import { yamlFaultsMax } from '../../../../src/text/input/yaml-limits.ts';
+import { readYaml, type YamlFault, type YamlDocument } from '../../../../src/text/input/yaml.ts';
 import { cases } from '../../../support/effort.ts';
 
 function documents(text: string): readonly YamlDocument[] {
@@ -87,8 +83,11 @@ describe('aliases', () => {
   const doubling = Array.from({ length: 40 }, (_, n) => `- &a${n + 1} [*a${n}, *a${n}]\n`).join('');
 
   it.each([
-    ['excessive alias count', `- &a0 x\n${doubling}`],
-    ['excessive alias count', `- &a ${'x'.repeat(100_000)}\n${'- *a\n'.repeat(1_000)}`],
+    ['more than 1,200,000 values that come from aliases', `- &a0 x\n${doubling}`],
+    [
+      'more than 1,200,000 values that come from aliases',
+      `- &a ${'x'.repeat(100_000)}\n${'- *a\n'.repeat(1_000)}`,
+    ],
     ['the anchor `&a` contains itself', '&a [*a]'],
     ['there is no anchor `&a`', '&a x\n---\n*a'],
     ['`<<` takes a map', '<<: 1'],

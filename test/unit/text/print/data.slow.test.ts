@@ -1,6 +1,6 @@
 /** kubectl reads what lockwarden prints, and lockwarden reads what kubectl reads. */
 import { spawnSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { readYaml } from '../../../../src/text/input/yaml.ts';
@@ -16,7 +16,7 @@ const text = fc.oneof(
   fc.string({ unit: fc.constantFrom(...parts, 'a long run of words '), maxLength: 40, size: 'max' }),
   fc.string({ unit: 'binary' }),
 );
-const samples = fc.sample(fc.tuple(text, text), { numRuns: 3_000 });
+const samples = await fc.sample(fc.tuple(text, text), { numRuns: 3_000 });
 const object = {
   apiVersion: 'example.com/v1',
   kind: 'Sample',
@@ -68,16 +68,21 @@ it('no other file prints YAML', () => {
     /^import \{.*\b(?:stringify|Document)\b.*'yaml'/m.test(read(path)),
   );
   // stored-login.ts edits a user's kubeconfig, whose comments and spelling must stay. It quotes the two values that it sets.
-  expect(printers.toSorted()).toEqual(['src/kube-client/login/stored-login.ts', 'src/text/print/data.ts']);
+  // yaml-limits.ts only parses documents.
+  expect(printers.toSorted()).toEqual([
+    'src/kube-client/login/stored-login.ts',
+    'src/text/input/yaml-limits.ts',
+    'src/text/print/data.ts',
+  ]);
 });
 
-it.skipIf(!hasKubectl)('scalars without quotes and merged maps are read as kubectl reads them', () => {
+it.skipIf(!hasKubectl)('scalars without quotes and merged maps are read as kubectl reads them', async () => {
   const numeric = fc.stringMatching(/^[-+]?[0189_.eExob]{1,5}$/);
   const plain = [
     ...words,
     ...others.filter((each) => each !== '+.inf'),
     ...['.8_0', '.8__0', '._0', '.801_', '.1_e1', '.1e_1', '.1e1_0', '-._1', '+.1_'],
-    ...fc.sample(numeric, { numRuns: 1_000 }),
+    ...(await fc.sample(numeric, { numRuns: 1_000 })),
   ];
   const source = `apiVersion: example.com/v1
 kind: Sample

@@ -26,6 +26,8 @@ describe('printable text', () => {
     ['plain – text, 日本', 'plain – text, 日本'],
     ['tab\tnull\u0000 escape\u001b', 'tab\\u{9}null\\u{0} escape\\u{1b}'],
     ['bidi \u202e zero\u200bwidth \u2028', 'bidi \\u{202e} zero\\u{200b}width \\u{2028}'],
+    ['👩🏽\u200d💻 ❤\ufe0f\u200d🔥', '👩🏽\u200d💻 ❤\ufe0f\u200d🔥'],
+    ['a\u200db 👩\u200d', 'a\\u{200d}b 👩\\u{200d}'],
     ['half \udc00', 'half \\u{dc00}'],
   ])('of %j is %j', (text, expected) => {
     expect(printable(text, 256)).toBe(expected);
@@ -36,6 +38,8 @@ describe('printable text', () => {
     expect(printable('12345', 5)).toBe('12345');
     expect(printable('123456', 5)).toBe('1234…');
     expect(printable('\u0000\u0000', 5)).toBe('\\u{0…');
-    expect(printable('12😀45', 4)).toBe('12\ufffd…');
+    expect(printable('12😀45', 4)).toBe('12…');
+    expect(printable('👩\u200d💻 at work', 4)).toBe('👩…');
+    expect(printable('👩\u200d💻 at work', 5)).toBe('👩…');
   });
 });

@@ -47,7 +47,7 @@ test.for<[string, KubeError, string]>([
   [
     'a tunnel that finds no pod',
     failed('proxy error from 127.0.0.1:9345 while dialing 10.42.0.5:9443, code 503: 503 Service Unavailable'),
-    'callFailed',
+    'tunnel',
   ],
   ['a connection that breaks', failed('EOF'), 'callFailed'],
   [

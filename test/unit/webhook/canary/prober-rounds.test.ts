@@ -24,7 +24,6 @@ async function start() {
     ...context,
     config,
     webhookWriter,
-    webhookWatch: { configuration: null },
     heartbeat: null,
   });
   const tick = async (count: number): Promise<void> => {
@@ -84,7 +83,10 @@ test('the policy watch counts as failed while no API server answers', async () =
   await tick(6);
   expect(failed).not.toHaveBeenCalledWith('PolicyWatch', expect.anything());
   await tick(9);
-  expect(failed).toHaveBeenCalledWith('PolicyWatch', 'no API server answers it');
+  expect(failed).toHaveBeenCalledWith(
+    'PolicyWatch',
+    expect.objectContaining({ message: 'no API server answers it' }),
+  );
   expect(worked).not.toHaveBeenCalledWith('PolicyWatch');
   servers.intercept = () => undefined;
   await tick(3);
@@ -95,11 +97,17 @@ test('a rejected token is named as the reason why the policy watch fails', async
   const { servers, context, tick } = await start();
   const failed = vi.spyOn(context.failures, 'failed');
   servers.intercept = () => {
-    throw new KubeError('unauthorized', `${credentialsRejected}: Unauthorized`);
+    throw new KubeError('unauthorized', `${credentialsRejected}: Unauthorized`, { status: 401 });
   };
   await tick(15);
-  expect(failed).toHaveBeenCalledWith('PolicyWatch', credentialsRejected);
-  expect(failed).not.toHaveBeenCalledWith('PolicyWatch', 'no API server answers it');
+  expect(failed).toHaveBeenCalledWith(
+    'PolicyWatch',
+    expect.objectContaining({ status: 401, message: credentialsRejected }),
+  );
+  expect(failed).not.toHaveBeenCalledWith(
+    'PolicyWatch',
+    expect.objectContaining({ message: 'no API server answers it' }),
+  );
 });
 
 test('the watches move if a direct read shows a version that they do not deliver', async () => {

@@ -40,13 +40,12 @@ beforeEach(() => {
   vi.clearAllMocks();
   requests = 0;
   const client: KubeClient = { ...server.client, request, close: vi.fn(), another: () => client };
-  const writer = { recheck, registered: Promise.resolve(undefined), configuration: null, isWithdrawn: false };
-  const heartbeat = { proven, failed: vi.fn(), surveyed: vi.fn(), isInDoubt: false, report: null };
+  const writer = { recheck, registered: Promise.resolve(undefined), isWithdrawn: false };
+  const heartbeat = { proven, failed: vi.fn(), setOwnReport: vi.fn(), isInDoubt: false, report: null };
   canary = new ApiServerProber({
     ...context,
     client,
     webhookWriter: writer,
-    webhookWatch: writer,
     heartbeat,
   });
   canary.start();
@@ -146,7 +145,7 @@ describe('an attempt', () => {
     expect(attempt.body).toMatchObject({
       metadata: { resourceVersion: '7' },
       spec: {
-        holderIdentity: 'lockwarden-canary-probe',
+        holderIdentity: 'lockwarden-canary-probe-unless-suspended',
         renewTime: '2026-03-01T12:00:00.000000Z',
         leaseTransitions: 1,
       },
@@ -172,7 +171,7 @@ describe('an attempt', () => {
   });
 
   test.each([
-    ['a replica of an earlier release', rejection, {}],
+    ['an outright rejection', rejection, {}],
     [
       'another webhook',
       failure(403, 'Forbidden', 'admission webhook "other" denied the request'),

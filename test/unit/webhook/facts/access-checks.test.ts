@@ -41,6 +41,7 @@ it('a missing permission is asked for in the whole cluster', async () => {
   (await server.next()).reply(403, failure(403, 'Forbidden', said));
   await logger.until('warn pods cannot be looked up');
   expect(context.failures.current[0]?.reason).toContain('may not get pods in the whole cluster');
+  expect(context.failures.current[0]?.cause).toBe('PermissionMissing');
 });
 
 it('another error is a failure only if it is repeated', async () => {

@@ -1,5 +1,5 @@
 /** Several changes to the lines of one shard, compared with a set of versions for each lock. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import { noSharedLockFacts, versionsOfFacts } from '../../../../src/core/memory/shared-facts.ts';
@@ -34,7 +34,7 @@ function versionsAfter(before: readonly number[], { added, undone }: Change): re
   return left.sort((a, b) => a - b).slice(-storedHolderPodsMax);
 }
 
-it('each lock keeps its newest facts that are not undone, however the changes are batched', () => {
+it('each lock keeps its newest facts that are not undone, however the changes are batched', async () => {
   const batches = fc.array(fc.array(change, { minLength: 2, maxLength: 5 }), { minLength: 1, maxLength: 3 });
   const property = fc.property(batches, (all) => {
     let lines: FactLines = new Map();
@@ -47,5 +47,5 @@ it('each lock keeps its newest facts that are not undone, however the changes ar
       expect(versionsOfFacts(facts)).toEqual(own.reduce(versionsAfter, []));
     }
   });
-  fc.assert(property, { numRuns: cases(1_000) });
+  await fc.assert(property, { numRuns: cases(1_000) });
 });

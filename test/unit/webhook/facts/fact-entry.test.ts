@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import {
@@ -39,7 +39,7 @@ const deleted = (more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
   leaseDurationMs: 15_000,
   renewTime: { raw: '2026-03-01T12:00:00.123456Z', at: serverMs(t0 + 123) },
   stampedAt: serverMs(t0),
-  spentBy: serverMs(t0 + 20_000),
+  expiredBy: serverMs(t0 + 20_000),
   ...more,
 });
 
@@ -47,7 +47,7 @@ describe('a line', () => {
   it.each([
     ['presumed', 'other'],
     ['suspected', 'unknown'],
-  ] as const)('stores `%s` as `%s`, which older releases can read and revoke', (attribution, word) => {
+  ] as const)('stores `%s` as `%s`', (attribution, word) => {
     const factsOf = (by: LockDeletionFact['attribution']) => ({
       holderPodFacts: [],
       deleted: deleted({ attribution: by }),
@@ -69,7 +69,7 @@ describe('a line', () => {
     );
   });
 
-  it('has versions of 19 digits as text, in a layout that older replicas leave alone', () => {
+  it('has versions of 19 digits as text, in layout 2', () => {
     const facts = { holderPodFacts: [], deleted: deleted({ version: long + 1n }) };
     const line = encodeFactLine(lock, facts) ?? '';
     expect(line).toContain(' [2,[],["1760000000000000001",');
@@ -118,9 +118,6 @@ describe('a line', () => {
     expect(parseFactLine(encodeFactLine(lock, facts)!)).toEqual({ lock, facts });
   });
 
-  it('in a newer format is recognized', () =>
-    expect(parseFactLine('lease/team/election [2,{"anything":1}]')).toBe('foreign'));
-
   const good = '[5,"u","h",null,null,null]';
   it.each([
     ['', 'nothing'],
@@ -128,6 +125,7 @@ describe('a line', () => {
     ['lease/team/election {}', 'no list'],
     ['lease/team/election [1,[],null', 'no JSON'],
     ['lease/team/election [0,[],null]', 'no layout'],
+    ['lease/team/election [3,[],null]', 'an unknown layout'],
     ['lease/team/election ["1",[],null]', 'no number for a layout'],
     ['lease/team/election [1,{},null]', 'no assertions'],
     ['lease/team/election [1,[7],null]', 'no assertion'],

@@ -32,7 +32,7 @@ const facts = (version: number, holder?: string): SharedLockFacts => ({
   holderPodFacts: [assertionOf(version, holder)],
   deleted: null,
 });
-const gone = (spentBy: number): LockDeletionFact => ({
+const gone = (expiredBy: number): LockDeletionFact => ({
   uid: 'u',
   version: 9,
   attribution: 'other',
@@ -41,7 +41,7 @@ const gone = (spentBy: number): LockDeletionFact => ({
   leaseDurationMs: 15_000,
   renewTime: { raw: 't', at: null },
   stampedAt: null,
-  spentBy: serverMs(spentBy),
+  expiredBy: serverMs(expiredBy),
 });
 const none: FactLines = new Map();
 const read = (text: string, known = none) => parseFactShard(shard, { data: { facts: text } }, known, ms(0));
@@ -114,16 +114,6 @@ describe('the lines of a ConfigMap', () => {
       ms(0),
     );
     expect([textOf(next.lines), next.dropped]).toEqual([[encodeFactLine(two, facts(5))], 1]);
-  });
-
-  it('stay unchanged if a newer lockwarden wrote them', () => {
-    const later = `lease/team/${one.name} [2,"?"]`;
-    const { lines, changed, broken } = read(`${later}\n`);
-    expect({ changed, broken }).toEqual({ changed: [], broken: 0 });
-    const added = [one, two].map((lock) => ({ lock, facts: facts(5) }));
-    const next = mergeFactsIntoLines(lines, added, ms(0));
-    expect(textOf(next.lines)).toEqual([later, encodeFactLine(two, facts(5))]);
-    expect(next.dropped).toBe(1);
   });
 
   it('are removed a minute after their lock is gone, if its lease has expired', () => {

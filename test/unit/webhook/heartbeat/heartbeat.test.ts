@@ -415,7 +415,7 @@ describe('findings about API servers', () => {
     afterMs = 3_000,
   ): Promise<void> {
     time.advance(afterMs);
-    heartbeat.surveyed(report);
+    heartbeat.setOwnReport(report);
     prove(heartbeat);
     await settle();
   }

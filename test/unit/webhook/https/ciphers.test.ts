@@ -18,7 +18,7 @@ async function issueRsaCertificate(): Promise<typeof certificate> {
     keys,
     signingAlgorithm: algorithm,
   });
-  const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
+  const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' });
   return { ...certificate, certPem: issued.toString('pem'), keyPem };
 }
 

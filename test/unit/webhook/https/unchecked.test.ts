@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
-import { answerByStamps, answerUnchecked } from '../../../../src/webhook/https/unchecked.ts';
+import { answerFromRequestAlone, answerUnchecked } from '../../../../src/webhook/https/unchecked.ts';
 import type { Enforcement } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { parsedLeaseRequest } from '../../../support/admission-review.ts';
@@ -111,6 +111,8 @@ describe('a takeover whose check took too long', () => {
       oldObject: heldBy('a', 10),
       object: heldBy('b', second),
     } as const;
-    expect(answerByStamps(takeover, 'it took too long', () => settings).response.allowed).toBe(allowed);
+    expect(answerFromRequestAlone(takeover, 'it took too long', () => settings).response.allowed).toBe(
+      allowed,
+    );
   });
 });

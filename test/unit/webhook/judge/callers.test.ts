@@ -97,7 +97,7 @@ test('a probe of the canary always gets its proof, but the failing tasks only wi
     withMetadata(leaseHeldBy(holder, canaryLeaseName), { namespace: 'own', uid });
   const stored = cluster.put('leases', canaryOf(canaryLeaseName, 'real')) as { metadata: { uid: string } };
   await pass(0);
-  context.failures.failedForCertain('PolicyStatus', 'lockpolicy/team/secret', '', 60_000);
+  context.failures.failedForCertain('PolicyStatus', { reason: 'lockpolicy/team/secret' }, '', 60_000);
   const probe = (uid: string) => ({
     namespace: 'own',
     name: canaryLeaseName,

@@ -1,5 +1,5 @@
 /** An entry packs its memory. Nothing may be lost, and a memory that was read must not change afterwards. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   emptyLockMemory,
@@ -66,7 +66,7 @@ it('packs a lock that is only renewed', () => {
   });
 });
 
-it('gives the same memories as `next`, whatever happens to the lock', () => {
+it('gives the same memories as `next`, whatever happens to the lock', async () => {
   const anySteps = fc.array(fc.oneof(fc.constant({}), fc.constantFrom(...steps)), { maxLength: 24 });
   const property = fc.property(anySteps, (each) => {
     const entry = new LockEntry(orders);
@@ -79,5 +79,5 @@ it('gives the same memories as `next`, whatever happens to the lock', () => {
     }
     expect(read).toStrictEqual(expected);
   });
-  fc.assert(property, { numRuns: cases(500) });
+  await fc.assert(property, { numRuns: cases(500) });
 });

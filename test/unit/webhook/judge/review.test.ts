@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { exceedsJsonValues, reviewBytesMax, reviewValuesMax } from '../../../../src/webhook/judge/bounds.ts';
 import { findRequestUid, parseReview } from '../../../../src/webhook/judge/review.ts';
@@ -79,7 +79,7 @@ describe('a malformed review', () => {
     expect(parseReview(leaseReviewBody(change))).toEqual({ ok: false, uid: reviewUid, status: 400, message }),
   );
 
-  it('never makes the parser throw: any text, any bytes, any JSON, any damage to a review', () => {
+  it('never makes the parser throw: any text, any bytes, any JSON, any damage to a review', async () => {
     const total = (body: string | Buffer): void => {
       const parsed = parseReview(body);
       if (!parsed.ok) expect(parsed.status).toBeGreaterThanOrEqual(400);
@@ -88,7 +88,7 @@ describe('a malformed review', () => {
     const keys = fc.constantFrom(...Object.keys(parsedLeaseRequest), 'options');
     const damaged = fc.tuple(keys, fc.jsonValue()).map(([key, value]) => leaseReviewBody({ [key]: value }));
     const bodies = fc.oneof(fc.string({ unit: 'binary' }), bytes, fc.json(), damaged);
-    fc.assert(fc.property(bodies, total), { numRuns: cases(400) });
+    await fc.assert(fc.property(bodies, total), { numRuns: cases(400) });
   });
 });
 

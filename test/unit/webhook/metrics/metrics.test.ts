@@ -3,9 +3,9 @@ import { decide } from '../../../../src/core/decide.ts';
 import { emptyDecisionFacts } from '../../../../src/core/facts.ts';
 import { reasonDescriptions } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { createMetrics, type Metrics } from '../../../../src/webhook/metrics/metrics.ts';
 import { record, stored, t0, update } from '../../../support/locks.ts';
 import { context, metric, renewFixture } from '../fixture.ts';
+import { Metrics } from '../../../../src/webhook/metrics/metrics.ts';
 
 beforeEach(renewFixture);
 
@@ -13,7 +13,7 @@ const heldByA = stored(record({ holder: 'a' }), t0, 'a');
 /** Taken by another, so long after the renewal. */
 const takenBy = (ms: number) => stored(record({ holder: 'b', renewed: t0 + ms }), t0 + ms, 'b', heldByA);
 
-const create = (): Metrics => createMetrics(context.clock, { processMetrics: false });
+const create = (): Metrics => new Metrics(context.clock);
 
 describe('the metrics', () => {
   it('count decisions by kind, outcome, reason and enforcement', async () => {
@@ -85,7 +85,7 @@ describe('the metrics', () => {
   });
 
   it('include those of the process on request', async () => {
-    const { registry } = createMetrics(context.clock, { processMetrics: true });
+    const { registry } = new Metrics(context.clock).addProcessMetrics();
     const text = await registry.metrics();
     expect(text).toContain('nodejs_eventloop_lag_seconds');
     expect(text).toContain('process_resident_memory_bytes');

@@ -49,6 +49,7 @@ test.each<[readonly (keyof typeof answers)[], number]>([
     time.advance(5_000);
   }
   expect([...policies.store.policies]).toHaveLength(left);
+  expect(policies.arePoliciesLost).toBe(left === 0 ? true : null);
 });
 
 test.each([

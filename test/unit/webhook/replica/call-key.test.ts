@@ -18,9 +18,9 @@ let key: CallKey;
 beforeEach(() => void (key = new CallKey()));
 
 test('believes nobody before the configuration is known, or while it has no entries', () => {
-  expect(key.believes('/validate')).toBe(false);
+  expect(key.isFromApiServer('/validate')).toBe(false);
   key.see(stored('one'));
-  expect(key.believes('/validate')).toBe(false);
+  expect(key.isFromApiServer('/validate')).toBe(false);
   expect(key.isUnknownIn(pathOf(first))).toBe(true);
 });
 
@@ -34,7 +34,7 @@ describe('with a stored key', () => {
     [pathOf(`${first}a`), false],
     [pathOf(first.slice(1)), false],
     ['/validate?timeout=2s', false],
-  ])('a call to %s is believed: %s', (path, expected) => expect(key.believes(path)).toBe(expected));
+  ])('a call to %s is believed: %s', (path, expected) => expect(key.isFromApiServer(path)).toBe(expected));
 
   test('keeps it when the entries are erased', () => {
     key.see(stored('one'));
@@ -44,10 +44,10 @@ describe('with a stored key', () => {
   test.each([null, stored('other')])('makes a new one for a new object (%j)', (next) => {
     key.toWrite();
     key.see(next);
-    expect(key.believes(pathOf(first))).toBe(false);
+    expect(key.isFromApiServer(pathOf(first))).toBe(false);
     expect(key.toWrite()).toMatch(/^[0-9a-f]{32}$/);
     expect(key.toWrite()).not.toBe(first);
-    expect(key.believes(pathOf(key.toWrite()))).toBe(true);
+    expect(key.isFromApiServer(pathOf(key.toWrite()))).toBe(true);
   });
 
   test('a leader writes the same one whatever its watch shows, and the next term takes the stored one', () => {
@@ -56,15 +56,15 @@ describe('with a stored key', () => {
     expect(key.toWrite()).toBe(first);
     key.termBegan();
     expect(key.toWrite()).toBe(second);
-    expect(key.believes(pathOf(first))).toBe(false);
+    expect(key.isFromApiServer(pathOf(first))).toBe(false);
   });
 });
 
 test('believes everybody only while the stored entries have no key', () => {
   key.see(stored('one', '/validate'));
-  expect(key.believes('/validate')).toBe(true);
+  expect(key.isFromApiServer('/validate')).toBe(true);
   key.see(stored('one', `/validate/${first}`));
-  expect(key.believes('/validate')).toBe(false);
+  expect(key.isFromApiServer('/validate')).toBe(false);
 });
 
 test('a standalone process keeps the key with which it has created the configuration', () => {

@@ -2,14 +2,14 @@ import { beforeEach, expect, test } from 'vitest';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import {
   theftWebhookName,
-  type CertainThefts,
+  type ProvableThefts,
 } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { DesiredWebhook } from '../../../../src/webhook/replica/desired-webhook.ts';
 import { standsForLabel, testMarkPrefix } from '../../../../src/policy/test-namespaces.ts';
 import { local } from '../../../support/policy/policies.ts';
 import { configure, renewFixture, standalone, time } from '../fixture.ts';
 
-let thefts: CertainThefts | null;
+let thefts: ProvableThefts | null;
 let store: PolicyStore;
 let desired: DesiredWebhook;
 
@@ -48,7 +48,7 @@ test('a new CA and the switch to audit-only do not wait for that', () => {
 });
 
 test('under audit-only, a tenant cannot add and remove the webhook any faster', () => {
-  const has = (next: CertainThefts | null): boolean => {
+  const has = (next: ProvableThefts | null): boolean => {
     thefts = next;
     time.advance(3_000);
     return JSON.stringify(desired.build('ca', false)).includes(theftWebhookName);

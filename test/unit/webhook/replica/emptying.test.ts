@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { WebhookConfiguration } from '../../../../src/kube-client/objects.ts';
-import { EmptyingCounter, isEmptying } from '../../../../src/webhook/replica/emptying.ts';
+import { EmptyingCounter } from '../../../../src/webhook/replica/emptying.ts';
 
 const writtenBy = (...managers: readonly string[]) => ({
   managedFields: managers.map((manager) => ({ manager })),
@@ -30,24 +30,20 @@ it.each([
 );
 
 it.each([
-  [{ metadata: writtenBy('helm', 'fleet') }, ', with the field manager fleet'],
-  [empty, ''],
-])('only a field manager whose entry came with the emptying is named (%#)', (emptied, end) =>
-  expect(emptyAt([0, 1, 2], emptied)[2]?.reason).toBe(`another writer keeps emptying it${end}`),
+  [{ metadata: writtenBy('helm', 'fleet') }, ', with the field manager fleet', 'fleet'],
+  [empty, '', undefined],
+])('only a field manager whose entry came with the emptying is named (%#)', (emptied, end, writer) =>
+  expect(emptyAt([0, 1, 2], emptied)[2]).toMatchObject({
+    reason: `another writer keeps emptying it${end}`,
+    cause: 'Emptied',
+    writer,
+  }),
 );
 
 it('a field manager is named if its entry has a new time, but lockwarden never is', () => {
   const managedFields = ['lockwarden', 'helm'].map((manager) => ({ manager, time: '2026-03-01T12:00:00Z' }));
   expect(emptyAt([0, 1, 2], { metadata: { managedFields } })[2]?.reason).toMatch(/field manager helm$/);
 });
-
-it.each([
-  ['WebhookConfiguration', 'another writer keeps emptying it', true],
-  ['WebhookConfiguration', 'it may not update it', false],
-  ['StandIn', 'another writer keeps emptying it', false],
-] as const)('a failure of the task %s because "%s" blames another writer: %s', (task, reason, expected) =>
-  expect(isEmptying({ replica: 'a', task, reason })).toBe(expected),
-);
 
 it('a name is missed from the second emptying on, and kept once it is known', () => {
   const counter = new EmptyingCounter();

@@ -34,7 +34,7 @@ it.each<[string, KubeRequest]>([
   ['Certificates', post(`${core}/secrets`, 'lockwarden-certs')],
   ['Certificates', { method: 'GET', path: `${core}/secrets`, query: { fieldSelector: 'metadata.name=tls' } }],
   ['WebhookConfiguration', put(`${admission}/validatingwebhookconfigurations/lockwarden`)],
-  ['StandIn', put(`${admission}/validatingadmissionpolicybindings/lockwarden-switch`)],
+  ['StandIn', put(`${admission}/validatingadmissionpolicybindings/lockwarden-stand-in`)],
   ['Election', post(leases, 'lockwarden')],
   ['Heartbeat', heartbeat],
   ['Canary', probe],
@@ -96,4 +96,16 @@ it('the failure in another replica’s answer counts for 30 s, or until that rep
   expect([failures.overheardExcept(['b']), failures.overheardExcept([])]).toEqual([c, c]);
   time.advance(30_000);
   expect(failures.overheardExcept([])).toEqual([]);
+});
+
+const denied =
+  'User "u" cannot update resource "leases" in API group "coordination.k8s.io" in the namespace "own"';
+
+it.each([
+  [401, 'Unauthorized', { cause: 'TokenRejected' }],
+  [403, denied, { cause: 'PermissionMissing', denial: '`u` may not update leases in the namespace `own`' }],
+  [403, 'exceeded quota', { cause: 'RequestFailed' }],
+])('the cause of a %i with "%s" reaches a command', async (status, message, expected) => {
+  await answer(heartbeat, status, message);
+  expect(failuresInWarnings(failuresAsWarnings(context.failures.current))).toMatchObject([expected]);
 });

@@ -154,7 +154,7 @@ describe('the webhook writer', () => {
     const failing = [1, 2, 3, 4].map(() => {
       for (const webhooks of [[{ name: 'a' }], []]) {
         stored.mockReturnValue({ webhooks });
-        webhookWatch.emit('change');
+        webhookWatch.events.emit('change');
       }
       return context.failures.current.length;
     });
@@ -171,7 +171,7 @@ describe('the webhook writer', () => {
     for (const expected of [['kubernetes.io/description'], []]) {
       for (const webhooks of [[{ name: 'a' }], []]) {
         stored.mockReturnValue({ webhooks });
-        webhookWatch.emit('change');
+        webhookWatch.events.emit('change');
       }
       caBundle = `bundle ${expected.length}`;
       writer.wake();

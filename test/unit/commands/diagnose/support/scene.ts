@@ -1,6 +1,6 @@
 /** Writes the audit log of some pods of one ServiceAccount. Times are seconds after `t0`. */
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
-import { timeAt } from '../../../features/diagnosis/objects.ts';
+import { timeAt } from '../../../diagnosis/objects.ts';
 
 // Two pods of a Deployment, and two of its next revision.
 export const a = 'app-7d4b9c8f6d-bbbbb';

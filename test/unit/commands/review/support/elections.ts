@@ -1,10 +1,10 @@
 /** Clients that are elected in turn under some policies, by the real `decide`, and what a replica records of that. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { decide } from '../../../../../src/core/decide.ts';
 import type { Enforcement } from '../../../../../src/core/reasons.ts';
-import { policiesHashOf } from '../../../../../src/features/enforcing/enforced.ts';
-import { needsTolerance } from '../../../../../src/features/summary/plug-in.ts';
+import { policiesHashOf } from '../../../../../src/enforcing/enforced.ts';
+import { needsTolerance } from '../../../../../src/features/summary/replica/plug-in.ts';
 import type { Decision } from '../../../../../src/core/decision.ts';
 import type { LockWrite } from '../../../../../src/core/lock.ts';
 import type { EffectivePolicy } from '../../../../../src/policy/effective.ts';

@@ -1,13 +1,12 @@
 /** A cluster with pods of lockwarden, their logs and a summary. Times are in minutes before now. */
 import { onTestFinished } from 'vitest';
 import { objectPath } from '../../../../../src/kube-client/paths.ts';
-import { heartbeatLocation } from '../../../../../src/inspect/cluster/installation.ts';
-import { ownBindingLocation } from '../../../../../src/inspect/cluster/own-namespace.ts';
+import { heartbeatLocation } from '../../../../../src/inspect/cluster/reading/installation.ts';
+import { ownBindingLocation } from '../../../../../src/inspect/cluster/reading/own-namespace.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import type { ReviewCommandOptions } from '../../../../../src/commands/review/options.ts';
 import { runReviewCommand } from '../../../../../src/commands/review/review.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/review/show.ts';
-import type { ReviewIo } from '../../../../../src/commands/cli/review-io.ts';
 import { fencePolicyNamePrefix } from '../../../../../src/features/fences/objects.ts';
 import { messageOf } from '../../../../../src/runtime/errors.ts';
 import { apiVersion } from '../../../../../src/policy/api.ts';
@@ -29,6 +28,7 @@ import { record } from '../../../../support/webhook/log-records.ts';
 import { Cluster } from '../../../../support/inspect/cluster.ts';
 import { fakeIo, sources, tempFile } from '../../../../support/commands/review.ts';
 import { ownWebhookConfigurationApiPath } from '../../../../support/paths.ts';
+import type { CommandIo } from '../../../../../src/commands/cli/io.ts';
 
 export const podsPath = '/api/v1/namespaces/lockwarden-system/pods';
 export const week = 7 * 1_440;
@@ -185,7 +185,7 @@ export async function install(installation: Installation): Promise<Commands> {
 export const clockAtT0 = { ...systemClock(), wallMs: (): number => t0 };
 
 /** A failure is printed and ends with 1, as in the program. */
-async function resultOf(command: (io: ReviewIo) => Promise<number>) {
+async function resultOf(command: (io: CommandIo) => Promise<number>) {
   const { io, written } = fakeIo();
   const code = await command({ ...io, clock: clockAtT0 }).catch((error: unknown) => {
     written.err += `lockwarden: ${messageOf(error)}\n`;
@@ -218,7 +218,7 @@ function servePods(cluster: Cluster, pods: Readonly<Record<string, Pod>>): void 
       return true;
     }
     const all = (searchParams.has('previous') ? pod.previous : pod.log) ?? [startLine(pod.started)];
-    const sinceMs = t0 - 1_000 * Number(searchParams.get('sinceSeconds') ?? Infinity);
+    const sinceMs = Date.parse(searchParams.get('sinceTime') ?? '1970-01-01');
     const lines = all.filter((line) => Date.parse((line as { time: string }).time) >= sinceMs);
     const stream = asked.stream();
     stream.send(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));

@@ -6,7 +6,7 @@ import {
   parseSummary,
   type ActivitySummary,
 } from '../../../../../src/features/summary/summary.ts';
-import { SummaryWriter } from '../../../../../src/features/summary/writer.ts';
+import { SummaryWriter } from '../../../../../src/features/summary/replica/writer.ts';
 import type { KubeClient, KubeRequest } from '../../../../../src/kube-client/client.ts';
 import { KubeError } from '../../../../../src/kube-client/errors.ts';
 import type { ConfigMap } from '../../../../../src/kube-client/objects.ts';
@@ -16,7 +16,7 @@ import { livingReplicas, type ReplicaReport } from '../../../../../src/webhook/r
 import { testContext, untilListed } from '../../../../support/webhook/replica-context.ts';
 
 /** Idle saves would take nearly all the time of a test. With fewer of them, a killed replica only has more to lose. */
-const idleMs = 6 * 3_600_000;
+export const idleHours = 6;
 
 interface Timer {
   readonly dueMs: number;
@@ -41,6 +41,8 @@ export class Week {
   #stored: ConfigMap = { metadata: { resourceVersion: '0' } };
   #hasRequests = false;
   nowMs: number;
+  /** How long a replica with nothing new waits until it saves. */
+  idleMs = idleHours * 3_600_000;
 
   constructor(nowMs: number) {
     this.nowMs = nowMs;
@@ -61,7 +63,11 @@ export class Week {
     const sleep: Sleep = (ms, signal) =>
       new Promise(
         (wake) =>
-          void timers.push({ dueMs: this.nowMs + (ms === idleSaveIntervalMs ? idleMs : ms), signal, wake }),
+          void timers.push({
+            dueMs: this.nowMs + (ms === idleSaveIntervalMs ? this.idleMs : ms),
+            signal,
+            wake,
+          }),
       );
     const roster = { saved: undefined, living: () => livingReplicas(this.#reports, this.nowMs) };
     const clock = { monotonicMs: () => monotonicMs(this.nowMs), wallMs: () => this.nowMs };

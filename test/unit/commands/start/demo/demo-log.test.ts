@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { grantAdvice } from '../../../../../src/kube-client/errors.ts';
+import { kubeErrorFromStatus } from '../../../../../src/kube-client/errors.ts';
 import { writeRejectedLogMessage } from '../../../../../src/webhook/log/record.ts';
 import { DemoLog } from '../../../../../src/commands/start/demo/demo-log.ts';
 
@@ -32,9 +32,18 @@ it('the demo prints one line for all missing permissions', async () => {
   onTestFinished(() => rm(folder, { recursive: true }));
   const printed: string[] = [];
   const demoLog = new DemoLog(join(folder, 'log'), (line) => printed.push(line));
-  for (const resource of ['leases', 'pods'])
-    demoLog.log.warn({ error: `forbidden; ${grantAdvice} \`list\` on ${resource}` }, 'watch failed');
+  for (const resource of ['leases', 'pods']) {
+    const message = `User "lockwarden" cannot list resource "${resource}" in API group ""`;
+    const error = kubeErrorFromStatus(403, { message });
+    demoLog.noteFailedRequest(error);
+    demoLog.log.warn({ reason: error.message }, 'watch failed');
+  }
+  demoLog.showRejections();
+  demoLog.log.warn({ detail: 'held by `grant it`' }, writeRejectedLogMessage);
   await demoLog.close();
 
-  expect(printed).toEqual([expect.stringContaining('lockwarden lacks permissions')]);
+  expect(printed).toEqual([
+    expect.stringContaining('lockwarden lacks permissions'),
+    expect.stringContaining('held by `grant it`'),
+  ]);
 });

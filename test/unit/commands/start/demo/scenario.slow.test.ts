@@ -83,7 +83,7 @@ class Cluster {
     if (query !== undefined && ++this.#probes > 1) throw rejection('ForeignRelease');
     if (query === undefined && JSON.stringify(body).includes('"holderIdentity":""') && this.release !== null)
       throw this.release;
-    if (path.includes('lockpolicies')) return { status: { conditions: [{ type: 'Ready' }] } };
+    if (path.includes('lockpolicies')) return { status: { conditions: [{ type: 'Ready', status: 'True' }] } };
     if (JSON.stringify(body).includes('rogue') && this.awakeFor-- > 0) throw ofStandIn;
     if (JSON.stringify(body).includes('rogue') && this.lateFor-- > 0) throw failedCall;
     const error = method === 'PATCH' ? this.theft : this.recreation;

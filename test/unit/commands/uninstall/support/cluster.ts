@@ -1,7 +1,6 @@
 /** A cluster in memory that has the objects of the real manifests, and runs `lockwarden uninstall` without waiting. */
 import { Readable } from 'node:stream';
 
-import { processReviewIo, type ReviewIo } from '../../../../../src/commands/cli/review-io.ts';
 import { uninstall } from '../../../../../src/commands/uninstall/uninstall.ts';
 import { textAt } from '../../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
@@ -11,6 +10,7 @@ import type { KubeObject, ObjectMeta } from '../../../../../src/kube-client/obje
 import { objectsIn } from '../../../../../tools/render.ts';
 import { files, read } from '../../../../project/style/tree.ts';
 import { memoryClient, type MemoryRequest } from '../../../../support/kube-client/memory-client.ts';
+import { processIo, type CommandIo } from '../../../../../src/commands/cli/io.ts';
 
 export const home = 'lockwarden-system';
 export const nowMs = Date.UTC(2026, 0, 1);
@@ -115,8 +115,8 @@ export class FakeCluster {
     let text = '';
     let elapsedMs = 0;
     const stream = { write: (part: string) => (text += part) };
-    const real = processReviewIo();
-    const io: ReviewIo = {
+    const real = processIo();
+    const io: CommandIo = {
       ...real,
       stdout: stream,
       stderr: stream,

@@ -4,7 +4,7 @@ import { LocksPrinter, type LocksPrinterOptions } from '../../../../../src/comma
 import { formatFirstFindings } from '../../../../../src/commands/output/finding-text.ts';
 import { LockHistoryStore } from '../../../../../src/inspect/locks/lock-store.ts';
 import { observedWriteOf } from '../../../../../src/inspect/locks/seen-write.ts';
-import { PodIndex } from '../../../../../src/inspect/cluster/pods/pod-index.ts';
+import { PodIndex } from '../../../../../src/inspect/cluster/snapshot/pods/pod-index.ts';
 import {
   problemsOfAllLocks,
   rowProblemsOf,
@@ -88,6 +88,7 @@ describe('a listed lock', () => {
     ['candidates have had no time to take it', { renewedAgoMs: 19_000 }],
     ['only its record says that it has expired', { renewedAgoMs: hourMs, stampedAgoMs: null }],
     ['its clock is off by less than a second', { renewedAgoMs: 3_900, stampedAgoMs: 3_000 }],
+    ['its last write took nearly its lease', { renewedAgoMs: 17_000, stampedAgoMs: 3_000 }],
     ['a restore has brought a high count of transitions', { transitions: 600, createdAgoMs: 60_000 }],
     ['its lease lasts a day', { durationS: 86_400 }],
     ['it is a stopped heartbeat, named after its holder', { holder: 'orders', renewedAgoMs: hourMs }],
@@ -110,7 +111,11 @@ describe('a listed lock', () => {
     [{ durationS: 5 }, /^durations: .* shorter than the 10 s that clusterlockpolicy\/all asks for/, bounded],
     [{ durationS: 90 }, /^durations: .* longer than the 60 s that clusterlockpolicy\/all allows/, bounded],
     [{ renewedAgoMs: -6_000, stampedAgoMs: 3_000 }, /^clock-off: .* 8 s or more ahead of the API server’s$/],
-    [{ renewedAgoMs: 8_000, stampedAgoMs: 3_000 }, /^clock-off: .* 5 s or more behind .*, unless its holder/],
+    [
+      { renewedAgoMs: 18_000, stampedAgoMs: 3_000 },
+      /^clock-off: .* 15 s or more behind .*, unless its holder/,
+    ],
+    [{ renewedAgoMs: 183_000, stampedAgoMs: 3_000, durationS: 3_600 }, /^clock-off: .* 180 s or more behind/],
     [{ durationS: 2 ** 31 - 1 }, /^durations: its lease lasts 24855d 3h.*: make it shorter$/],
     [
       { durationS: 2 ** 31 - 1, renewedAgoMs: 48 * hourMs, createdAgoMs: 50 * hourMs },
@@ -326,6 +331,45 @@ describe('a watch', () => {
     expect(row).toMatchObject({ lease: 'live', evidence: 'watched', renewedEveryMs: 2_000 });
     expect(row.renewedAgoMs!.max).toBeLessThanOrEqual(1_500);
   });
+
+  interface Renewal {
+    readonly delayMs?: number;
+    readonly behindMs?: number;
+    readonly holder?: string;
+  }
+
+  /** Whether the clock is reported after each renewal of a client that waits two seconds between its writes. */
+  function clockReportsAfter(renewals: readonly Renewal[]): readonly boolean[] {
+    const locks = lockStore();
+    locks.found(orders, lease(orders), start);
+    let atMs = 0;
+    return renewals.map(({ delayMs = 0, behindMs = 0, holder = 'a' }, index) => {
+      const renewedAgoMs = behindMs - atMs - 2_000;
+      atMs += 2_000 + delayMs;
+      const written = { holder, renewedAgoMs, stampedAgoMs: -atMs, version: index + 2 };
+      locks.wrote(observedWriteOf(orders, 'UPDATE', lease(orders, written), monotonicMs(atMs)));
+      return rowsOf(locks, {}, atMs)[0]!.findings.some(({ code }) => code === 'clock-off');
+    });
+  }
+
+  const slow = { delayMs: 4_000 };
+  const behind = { behindMs: 4_000 };
+
+  it.each<[string, readonly Renewal[], readonly boolean[]]>([
+    ['every write is slow', [slow, slow, slow, { delayMs: 9_000 }], [false, false, false, false]],
+    ['writes become slow', [{}, slow, slow, slow], [false, false, false, false]],
+    ['it is behind', [behind, behind, { ...behind, ...slow }], [false, true, true]],
+    ['it is behind by more than the lease', [{ behindMs: 16_000 }], [true]],
+    ['it is set back', [{}, behind, behind], [false, false, true]],
+    [
+      'it is corrected before slow writes',
+      [behind, behind, {}, slow, slow],
+      [false, true, false, false, false],
+    ],
+    ['a slow holder follows', [behind, behind, { ...slow, holder: 'b' }], [false, true, false]],
+  ])('tells a wrong clock from slow writes if %s', (_, renewals, reports) =>
+    expect(clockReportsAfter(renewals)).toEqual(reports),
+  );
 
   it('finds a holder that renews after its lease has expired', () =>
     expect(findingsOf(rowsOf(watched(['a', 'a'], 20_000), {}, 41_000)[0])).toEqual([

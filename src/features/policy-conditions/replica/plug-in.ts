@@ -1,0 +1,6 @@
+import type { Replica } from '../../../webhook/feature.ts';
+import { PolicyDescriber, type ConditionSources } from './conditions.ts';
+
+export function addPolicyConditions(replica: Replica, sources: ConditionSources): void {
+  replica.describePolicies(new PolicyDescriber({ ...replica.context, ...sources, store: replica.store }));
+}

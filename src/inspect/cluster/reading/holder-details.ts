@@ -1,0 +1,79 @@
+/** Reads whether the process of a lock's holder runs, on which the lock's protection and its failover depend. */
+import { KubeError, nullOnKubeError } from '../../../kube-client/errors.ts';
+import { readPodByName } from '../../../kube-client/pod-reports.ts';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { lockRecordOf } from '../../../core/time/stamps.ts';
+import { HolderFenceChecker } from '../../../features/failover/fences.ts';
+import type { EffectivePolicy } from '../../../policy/effective.ts';
+import type { LockLoader } from './lock-loader.ts';
+import { findLegacyKind, lookUpHolderProcess, type LockWithHolderProcess } from './one-lock.ts';
+import type { HolderPodClues } from '../snapshot/pods/holder.ts';
+import type { PodIndex } from '../snapshot/pods/pod-index.ts';
+import type { ClusterReader } from './cluster-reader.ts';
+import type { HolderDetails } from '../snapshot/snapshot.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import { holderUnreadMessage } from '../snapshot/limits.ts';
+
+/** LIMIT: the lookup of a deleted pod may take a second. The processes of further holders count as unread. */
+const lookupsMax = 30;
+
+/** Looks up the holders of live locks whose pods are missing from the list of pods, or are in a namespace that was not listed. */
+export async function readMissingHolders(
+  reading: ClusterReader,
+  loader: LockLoader,
+  store: PolicyStore,
+): Promise<ReadonlyMap<string, HolderDetails>> {
+  const reads = loader
+    .holders()
+    .filter((each) => each.isLive && isPodMissing(each, loader.pods.index))
+    .map(async ({ lock }, rank): Promise<[string, HolderDetails]> => {
+      if (rank >= lookupsMax) return [describeLock(lock), { process: 'unread' }];
+      const found = await lookUpHolderProcess(
+        reading.client,
+        loader.locks,
+        lock,
+        reading.clock.monotonicMs(),
+      );
+      return [describeLock(lock), await readHolderDetails(reading, lock, found, store.effectiveFor(lock))];
+    });
+  return new Map(await Promise.all(reads));
+}
+
+function isPodMissing(holder: HolderPodClues, index: PodIndex): boolean {
+  const pod = holder.judged && index.resolve(holder);
+  return pod !== null && (pod.state === 'gone' || !index.isListed(pod.namespace));
+}
+
+/** Reads what protection and failover depend on for one holder: its process, its older lock of the same name, and its fences. */
+export async function readHolderDetails(
+  reading: ClusterReader,
+  lock: LockRef,
+  found: LockWithHolderProcess,
+  effective: EffectivePolicy | null,
+): Promise<HolderDetails> {
+  const { state, holderPod: pod, holderReport: report = null } = found;
+  const action = effective?.deadHolder.action ?? 'Wait';
+  const holder = lockRecordOf(state)?.holder ?? null;
+  const [process, olderKind, fencing] = await Promise.all([
+    processForReplicas(reading, found),
+    action === 'Wait' ? null : findLegacyKind(reading.client, lock, state),
+    action === 'ReleaseSilent' && holder !== null && pod !== null
+      ? nullOnKubeError(
+          new HolderFenceChecker(reading).of({ lock, holder, pod }, new AbortController().signal),
+        )
+      : null,
+  ]);
+  return { process, report, olderKind, fencing };
+}
+
+/** The state of the holder's process as the replicas would see it. */
+async function processForReplicas(
+  reading: ClusterReader,
+  { holderPod: pod, holderProcess }: LockWithHolderProcess,
+): Promise<HolderDetails['process']> {
+  if (pod === null) return 'running';
+  if (holderProcess !== 'unknown') return holderProcess;
+  // The process may be unknown only because this user cannot read the pod.
+  const read = await reading.settle(holderUnreadMessage, readPodByName(reading.client, pod));
+  return read instanceof KubeError ? 'unread' : 'unknown';
+}

@@ -1,0 +1,137 @@
+/** Finding a rejection on the live page: by its lock, by its time, and after its log is gone. */
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { renderHolderTable } from '../../../../src/commands/review/drawing/html-tables.ts';
+import { formatMoment } from '../../../../src/commands/review/drawing/html-text.ts';
+import type { UiPageContent } from '../../../../src/commands/ui/live-locks.ts';
+import { renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
+import { renderLockListPage } from '../../../../src/commands/ui/page.ts';
+import { parseQuery } from '../../../../src/commands/ui/query.ts';
+import { searchLocks } from '../../../../src/commands/ui/search.ts';
+import { serveUi } from '../../../../src/commands/ui/server.ts';
+import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
+import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
+import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
+import { sources, tempFile } from '../../../support/commands/review.ts';
+import { hourMs, t0 } from '../../../support/inspect/leases.ts';
+import { rejectionLine } from '../../../support/inspect/log-lines.ts';
+import { patience } from '../../../support/patience.ts';
+import { afterRollout, clockAtT0, install, row } from '../review/support/installation.ts';
+import { processIo } from '../../../../src/commands/cli/io.ts';
+
+const now = { holder: null, sinceMs: null, expiredMs: null };
+const orders = { lockKind: 'Lease', namespace: 'team', name: 'orders', row: null, now, entries: [] };
+
+describe('the search', () => {
+  const locks = [
+    orders,
+    { ...orders, lockKind: 'ConfigMap' },
+    { ...orders, namespace: 'shop' },
+    { ...orders, name: 'payments' },
+  ];
+
+  it.each([
+    ['lease/team/orders', [0]],
+    ['`lease/team/orders`', [0]],
+    ['lease/orders in team', [0]],
+    ['lease/orders -n team', [0]],
+    [
+      'Error from server: admission webhook "x.dev" denied the request: lease/team/orders: another identity',
+      [0],
+    ],
+    ['lease.coordination.k8s.io/orders', [0, 2]],
+    ['cm/team/orders', [1]],
+    ['team/orders', [0, 1]],
+    ['lease/team/', [0, 3]],
+    ['ORD', [0, 1, 2]],
+    ['lease', []],
+    ['lease/other/orders', []],
+    ['', [0, 1, 2, 3]],
+  ])('for %j finds %j', (lock, expected) => {
+    const found = searchLocks(locks, parseQuery(new URLSearchParams({ lock })));
+    expect(found).toEqual(expected.map((index) => locks[index]));
+  });
+});
+
+describe('with rejections of 10 minutes, 9 hours and 3 days ago', () => {
+  const entries = [72 * hourMs, 9 * hourMs, hourMs / 6]
+    .map((agoMs) => rejectionLine(String(agoMs / 60_000), { time: new Date(t0 - agoMs).toISOString() }))
+    .flatMap((line) => parseLogLine(line))
+    .filter((each) => typeof each === 'object' && each.kind === 'rejection');
+  const content: UiPageContent = {
+    context: '',
+    nowMs: t0,
+    answeredMs: t0,
+    currentForMs: 9_000,
+    locks: [{ ...orders, entries }],
+    protection: { verdict: { answer: 'yes', sentence: '' }, lockedOut: [] },
+    seen: [{ fromMs: t0 - 2 * hourMs, toMs: Infinity }],
+    caveats: [],
+  };
+  const lockPage = (query: string): string =>
+    renderLockDetailPage(content, '/lease/team/orders', new URLSearchParams(query)) ?? '';
+  const listedIn = (html: string) => html.match(/(?<=<\/b><small>)\S+ \S+ UTC/g);
+
+  it.each([
+    ['for=5m', null, '3 violations are older'],
+    ['', ['2026-03-01 11:50:00 UTC'], '2 violations are older'],
+    ['for=24h', ['2026-03-01 11:50:00 UTC', '2026-03-01 03:00:00 UTC'], '1 violation is older'],
+  ])('a lock’s page at ?%s lists only those of that time', (query, times, note) => {
+    expect(listedIn(lockPage(query))).toEqual(times);
+    expect(lockPage(query)).toContain(note);
+    expect(renderLockListPage(content, new URLSearchParams(query))).toContain(note);
+  });
+
+  it('"all records" has them all', () => {
+    expect(lockPage('')).toContain('orders?for=all">Show all records');
+    expect(listedIn(lockPage('for=all'))).toHaveLength(3);
+    expect(lockPage('for=all')).not.toContain('older than');
+  });
+
+  it('a link shows its own rejection, or says that it is gone', () => {
+    expect(lockPage('refusal=review-540')).toContain('<small>rejected, 2026-03-01 03:00:00 UTC');
+    expect(lockPage('refusal=other')).toMatch(
+      /<article id="story"><h2>This rejection is gone[^\n]*<\/p><\/article>/,
+    );
+  });
+
+  it('the page says when the logs do not cover the chosen time', () => {
+    expect(lockPage('for=1h')).not.toContain('may be missing');
+    expect(lockPage('for=6h')).toContain('Watched since 10:00 UTC. Rejections at other times may be missing');
+  });
+});
+
+it.each(['the summary', 'a saved report'])('shows a rejection whose pod is gone, from %s', async (source) => {
+  const violations = [row([90], { instance: 'old', enforcement: 'Deny' })];
+  const { kubeconfig, review } = await install(afterRollout({ violations }));
+  const files = source === 'the summary' ? [] : [tempFile((await review({ output: 'json' })).out)];
+  const ui = await serveUi(
+    { ...sources, kubeconfig, files, port: '0' },
+    { ...processIo(), clock: clockAtT0 },
+  );
+  onTestFinished(() => ui.stop());
+  const page = async () => (await fetch(`${ui.url}lease/team/orders?for=6h`)).text();
+  await expect.poll(page, patience).toContain('<small>rejected, 2026-03-01 10:30:00 UTC');
+});
+
+it.each([
+  ['UTC', ''],
+  ['Asia/Kolkata', ' (17:30:00 GMT+5:30)'],
+  ['America/New_York', ' (07:00:00 GMT-5)'],
+])('in the zone %s, a time is followed by %j', (zone, local) => {
+  vi.stubEnv('TZ', zone);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(formatMoment(t0)).toBe(`2026-03-01 12:00:00 UTC${local}`);
+});
+
+it('shows the names in the evidence for a lost leader as code', () => {
+  const texts = { evidence: ['`<a-0>` stopped.'], advice: 'Run `kubectl logs`.' };
+  const incident = {
+    time: new Date(t0).toISOString(),
+    cause: 'Unknown',
+    ...texts,
+  } as unknown as LockLossIncident;
+  const timeline = lockTimelineOf(orders, [], { asked: { fromMs: t0, toMs: t0 + 1 } });
+  expect(renderHolderTable({ ...timeline, incidents: [incident] })).toMatch(
+    /<code>&lt;a-0&gt;<\/code> stopped.*Run <code>kubectl logs<\/code>/,
+  );
+});
