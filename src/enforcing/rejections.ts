@@ -29,6 +29,8 @@ interface Violation extends LockName, Omit<LoggedWrite, 'newHolder' | 'newDurati
   readonly reason: string;
   readonly alsoViolated: readonly string[];
   readonly neverRefusedFor?: unknown;
+  readonly exemptFrom?: unknown;
+  readonly exemptGroups?: unknown;
   readonly relaxedFor?: unknown;
   readonly policy: string;
   readonly detail: string;
@@ -41,7 +43,7 @@ export function rejectionsBy(
   record: Violation,
   storedMs: number | null = null,
 ): readonly ViolationReason[] {
-  if (lock === null || isExempt(loggedRequesterOf(record), lock.settings.exempt)) return [];
+  if (lock === null || isProvenExempt(record, lock)) return [];
   const newHolder = record.wouldBeHolder;
   const { met, unmet } = checkRequirements(
     { ...record, newHolder, newDurationMs: askedDurationMs(record, storedMs) },
@@ -54,8 +56,10 @@ export function rejectionsBy(
     ? []
     : met.filter((reason) => !mayBeAskedElsewhere(store, lock, record, reason));
   if (!isPolicyGone && isNoLongerStale(record, lock)) passingNow.push('StaleRenewTime');
+  // Only a record with `exemptFrom` names the groups that exempted its writer.
+  const mayStillBeExempt = isExemptionUnknown && record.exemptFrom === undefined;
   const onlyWarnedThen =
-    isPolicyGone || isExemptionUnknown ? [] : [...exemptedFrom(record), ...newlyStale(record, lock)];
+    isPolicyGone || mayStillBeExempt ? [] : [...exemptedFrom(record), ...newlyStale(record, lock)];
   const stillBroken = [...provenReasons(record), ...onlyWarnedThen].filter(
     (reason) => lock.settings.enforcement[reason] === 'Deny' && !passingNow.includes(reason),
   );
@@ -64,6 +68,13 @@ export function rejectionsBy(
   const newlyBroken = mayPass ? [] : unmet.map(({ reason }) => reason);
   const relaxed = isPolicyGone && !mayBeHeldBack(store, record) ? asStringList(record.relaxedFor) : [];
   return [...new Set([...stillBroken, ...newlyBroken])].filter((reason) => !relaxed.includes(reason));
+}
+
+/** Whether the settings exempt the writer by its name, or by a group that it is known to be in. */
+function isProvenExempt(record: Violation, { settings }: EnforcedLock): boolean {
+  const requester = loggedRequesterOf(record);
+  const groups = [...requester.groups, ...asStringList(record.exemptGroups)];
+  return isExempt({ ...requester, groups }, settings.exempt);
 }
 
 /** A stale renew time that was checked under the default rule (clause S1) is rejected once a policy sets `staleRenewTime: Deny`. */
@@ -125,8 +136,9 @@ export function provenReasons(record: Violation): readonly ViolationReason[] {
     .filter((each) => !onlySuspected.includes(each));
 }
 
-/** The rules that the write passed only because its writer is exempt. A record shows that only for an early takeover (clause U14). */
-export function exemptedFrom({ rule }: Violation): readonly ViolationReason[] {
+/** The rules that the write passed only because its writer was exempt. A stored record may show that only by the clause U14. */
+export function exemptedFrom({ exemptFrom, rule }: Violation): readonly ViolationReason[] {
+  if (exemptFrom !== undefined) return asStringList(exemptFrom).filter(isViolationReason);
   return rule === 'U14' ? ['PrematureTakeover'] : [];
 }
 

@@ -123,7 +123,8 @@ function containsToken(word: string): boolean {
 const hiddenKeys =
   'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,fieldManager,rule,policy,alsoViolated,' +
   'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +
-  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed,neverRefusedFor,lockNamespace,lockName';
+  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed,neverRefusedFor,' +
+  'exemptFrom,exemptGroups,lockNamespace,lockName';
 
 /** A line's message for a terminal. A change of holder has no `detail`, so its message gets the lock and both holders. */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {

@@ -50,6 +50,13 @@ export const rejectionRecordSchema = z.strictObject({
     .describe(
       'Reasons that would not reject this write even if set to Deny, such as a suspicion without proof.',
     ),
+  exemptFrom: reasons
+    .optional()
+    .describe('Those of these reasons that could reject the write if the requester were not exempt.'),
+  exemptGroups: z
+    .array(text)
+    .optional()
+    .describe('With exemptFrom: the requester’s groups that the policy exempts.'),
   relaxedFor: reasons
     .optional()
     .describe('Reasons that a policy has set to Warn or Audit, whatever the cluster’s default is.'),

@@ -11,6 +11,7 @@ const keys: readonly (keyof RejectionRecord)[] = [
   'reason',
   'alsoViolated',
   'neverRefusedFor',
+  'exemptFrom',
 ];
 
 /**

@@ -1,6 +1,7 @@
 /** A violation is capped if no policy can make it reject the write. */
 import { expect, it } from 'vitest';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
+import { releasersGroup } from '../../../src/core/holder/identity.ts';
 import type { LockWrite } from '../../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../../src/core/settings.ts';
 import { decide } from '../../../src/core/decide.ts';
@@ -40,3 +41,17 @@ it.each([
       isCapped: false,
     }),
 );
+
+const releaseBy = (...groups: string[]) => change({}, { holder: null }, user('jane', groups));
+
+it.each<[string, LockWrite, Partial<Settings>, true | undefined]>([
+  ['a takeover', takeover, {}, true],
+  ['a release', releaseBy(), {}, true],
+  ['a forbidden deletion', remove(election(), user()), { deletion: 'Deny' }, true],
+  ['a deletion that is only recorded', remove(election(), user()), {}, undefined],
+  ['a forced release', releaseBy(releasersGroup), {}, undefined],
+])('says whether %s passes only because its requester is exempt', (_, write, settings, isExempted) => {
+  const exempt = { usernames: ['jane'], groups: [] };
+  const { violations } = decide(write, knowing({ holderPod }), { ...builtInDefaults, ...settings, exempt });
+  expect(violations.map((each) => each.isExempted)).toEqual([isExempted]);
+});

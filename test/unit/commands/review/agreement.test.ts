@@ -165,6 +165,20 @@ it.each([
   ],
   ['it has moved', 'no', storyOf('gone', { all: minute }, { all: {}, previews })],
   ['a condition hides the lease in a binding', 'no', storyOf('team', { all: hidden })],
+  [
+    'an exemption from such a condition has ended',
+    'no',
+    storyOf('team', { all: exempting, 'team/p': hidden }, { all: {} }),
+  ],
+  [
+    'that exemption has moved to another policy',
+    'yes',
+    storyOf(
+      'team',
+      { all: exempting, 'team/p': hidden },
+      { all: {}, previews: { ...selecting, ...exempting } },
+    ),
+  ],
   ['such a condition is new', 'not known', storyOf('team', {}, { all: hidden })],
   [
     'a policy with a tolerance gets an exemption',

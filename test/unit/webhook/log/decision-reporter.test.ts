@@ -117,6 +117,18 @@ describe('a violation', () => {
     expect(records.map((each) => each.relaxedFor)).toEqual([relaxedFor]);
   });
 
+  it.each([
+    [{ users: ['jane'] }, undefined],
+    [{ groups: ['sre', 'on-call'] }, ['on-call']],
+  ])('that %j lets pass names the rule, and only the groups that are exempt', (exempt, groups) => {
+    store.put({ ref: { kind: 'LockPolicy', namespace: 'team', name: 'p' }, generation: 1, spec: { exempt } });
+    const requester = { username: 'jane', groups: ['staff', 'on-call'], pod: null };
+    report({ requester }, { violations: [{ ...violation, isCapped: true, isExempted: true }] });
+    expect(records.map((each) => [each.exemptFrom, each.exemptGroups])).toEqual([
+      [['PrematureTakeover'], groups],
+    ]);
+  });
+
   it('goes to the log, an Event, the read API and the count of its policy', () => {
     report({}, { violations: [violation, { ...violation, clause: 'W3', reason: 'TransitionsOdd' }] });
     expect(records).toEqual([record({ alsoViolated: ['TransitionsOdd'] })]);
