@@ -3,13 +3,15 @@
  * lockwarden is healthy. `npm run test:oldest` runs this on the oldest Kubernetes.
  */
 import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request, type RequestOptions } from 'node:https';
+import { dirname, join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import * as fc from 'fast-check';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
 import { decide } from '../../src/core/decide.ts';
 import { emptyDecisionFacts } from '../../src/core/facts.ts';
@@ -45,9 +47,25 @@ const teamPolicies = [
 const namespaces = ['team', 'openshift-new', ...teamPolicies.map(({ ref }) => ref.namespace)];
 const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${ownNamespace}/rolebindings`;
 
+const many = (count: number, prefix: string) =>
+  Array.from({ length: count }, (_, index) => `${prefix}${index}`);
+
+const largeUser = { username: 'u'.repeat(10_000), groups: many(1_500, 'g') };
+const hugeUser = { ...largeUser, groups: many(20_000, 'g') };
+
+/**
+ * The users that log in with a token, because impersonation takes a header for each group.
+ * SOURCE: since Go 1.27, a server accepts 500 header values (`DefaultMaxHeaderValueCount` in net/http).
+ */
+const tokens = new Map<Write['user'], string>([
+  [largeUser, 'large'],
+  [hugeUser, 'huge'],
+]);
+
 let cluster: Cluster;
 let webhook: CountingWebhook;
 let agent: Agent;
+let admin: Pick<RequestOptions, 'cert' | 'key'>;
 let registrations = 0;
 
 async function bind(name: string): Promise<void> {
@@ -104,21 +122,29 @@ async function send({ name, old, ageMs, entries, change, forged, user }: Write, 
   }
 }
 
-async function putAs(
-  { username, groups }: Write['user'],
-  path: string,
-  body: JsonObject,
-): Promise<JsonObject> {
-  const headers = {
-    'impersonate-user': username,
-    'impersonate-group': [...groups, 'system:masters'],
-    'content-type': 'application/json',
-  };
+function loginOf(user: Write['user']): RequestOptions {
+  const token = tokens.get(user);
+  if (token !== undefined) return { headers: { authorization: `Bearer ${token}` } };
+  const groups = [...user.groups, 'system:masters'];
+  return { ...admin, headers: { 'impersonate-user': user.username, 'impersonate-group': groups } };
+}
+
+async function writeTokenFile(): Promise<string> {
+  const file = join(dirname(inject('kubeconfig')), 'tokens-certain-thefts.csv');
+  const rows = [...tokens].map(
+    ([{ username, groups }, token]) => `${token},${username},${token},"system:masters,${groups.join()}"\n`,
+  );
+  await writeFile(file, rows.join(''));
+  return file;
+}
+
+async function putAs(user: Write['user'], path: string, body: JsonObject): Promise<JsonObject> {
   const call = request(`${cluster.client.server}${path}?dryRun=All&fieldManager=rival`, {
     method: 'PUT',
     agent,
-    headers,
+    ...loginOf(user),
   });
+  call.setHeader('content-type', 'application/json');
   const [response] = (await once(call.end(JSON.stringify(body)), 'response')) as [IncomingMessage];
   const answer = objectAt(await json(response));
   expect(response.statusCode, textAt(answer, 'message').slice(-500)).toBe(200);
@@ -129,10 +155,12 @@ const isSelected = async (write: Write, namespace?: string) =>
   (await send(write, namespace)).entries.includes(theftWebhookName);
 
 beforeAll(async () => {
-  [cluster, webhook] = await Promise.all([startCluster(), startCountingWebhook()]);
+  const apiserverFlags = [`--token-auth-file=${await writeTokenFile()}`];
+  [cluster, webhook] = await Promise.all([startCluster({ apiserverFlags }), startCountingWebhook()]);
   const options: RequestOptions = {};
   await loadKubeconfig({ file: cluster.controlPlane.kubeconfig }).applyToHTTPSOptions(options);
-  agent = new Agent({ keepAlive: true, ca: options.ca, cert: options.cert, key: options.key });
+  agent = new Agent({ keepAlive: true, ca: options.ca });
+  admin = { cert: options.cert, key: options.key };
   for (const name of [ownNamespace, ...namespaces]) await Namespace.create(cluster.client, name);
   await bind('lockwarden');
 });
@@ -234,8 +262,6 @@ test(
 );
 
 test('the largest settings, names and users stay within the cost limit', async () => {
-  const many = (count: number, prefix: string) =>
-    Array.from({ length: count }, (_, index) => `${prefix}${index}`);
   const named = many(24, 'n').map((name, index) =>
     forCluster(name, {
       match: { names: many(3, `${name}-${'x'.repeat(180)}`) },
@@ -243,12 +269,11 @@ test('the largest settings, names and users stay within the cost limit', async (
     }),
   );
   const milder = many(750, 'm'.repeat(59)).map((name) => local(name, 'own', { enforcement: 'Warn' }));
-  const user = { username: 'u'.repeat(10_000), groups: many(1_500, 'g') };
   const write = {
     ...plainTheft,
     name: 'l'.repeat(253),
     old: { ...plainTheft.old, holderIdentity: 'h'.repeat(512) },
-    user,
+    user: largeUser,
   };
   const groups = forCluster('groups', { exempt: { groups: many(64, 'exempt-') } });
   const patterns = ['a', 'b'].map((each) =>
@@ -258,7 +283,7 @@ test('the largest settings, names and users stay within the cost limit', async (
     await register(storeWith(...policies, ...milder));
     expect(await isSelected({ ...write, change: { holderIdentity: 'h'.repeat(1_000_000) } })).toBe(true);
   }
-  expect(await isSelected({ ...write, user: { ...user, groups: many(20_000, 'g') } })).toBe(false);
+  expect(await isSelected({ ...write, user: hugeUser })).toBe(false);
 });
 
 test('a lease is not selected once it may have expired', async () => {
