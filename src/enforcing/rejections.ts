@@ -92,8 +92,13 @@ function isNoLongerStale({ rule, transition }: Violation, { settings }: Enforced
 
 /** Whether a policy that is about to enforce may have relaxed the record's rule. A record does not say which policy did that. */
 function mayBeHeldBack(store: PolicyStore, { namespace }: Violation): boolean {
-  const covering = [...store.policiesFor(namespace), ...selectingByLabel(store)];
-  return covering.some((each) => wouldChangeToDeny(each, namespace));
+  const isHeldBackByName = store.policiesFor(namespace).some((each) => wouldChangeToDeny(each, namespace));
+  return isHeldBackByName || heldBackSelectors(store, namespace).length > 0;
+}
+
+/** The policies that select namespaces by their labels, and would change to `Deny` if they covered this one. */
+export function heldBackSelectors(store: PolicyStore, namespace: string): readonly Policy[] {
+  return selectingByLabel(store).filter((each) => wouldChangeToDeny(each, namespace));
 }
 
 function selectingByLabel(store: PolicyStore): readonly Policy[] {

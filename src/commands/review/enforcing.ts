@@ -3,10 +3,11 @@
  * would let them pass. Pure.
  */
 import type { LockKind, LockRef } from '../../core/lock.ts';
+import { asStringList } from '../../core/locks/json.ts';
 import { compatibleProfile, isViolationReason, type ViolationReason } from '../../core/reasons.ts';
 import { deniesStaleTimes } from '../../core/settings.ts';
 import { enforcedLockOf } from '../../enforcing/enforced.ts';
-import { lockOf, provenReasons, rejectionsBy } from '../../enforcing/rejections.ts';
+import { heldBackSelectors, lockOf, provenReasons, rejectionsBy } from '../../enforcing/rejections.ts';
 import type { EnforcedLock } from '../../enforcing/requirements.ts';
 import {
   exceptionPolicyFor,
@@ -133,7 +134,7 @@ export class PolicyPredictor implements RejectionPredictor {
       if (lock === null || reasons.join() !== 'PrematureTakeover') return reasons.length > 0;
       const isSingle = countWrites(byUid.get(record.reviewUid) ?? []) === 1;
       if (!isSingle || this.#ignoresClusterExceptions(record)) return true;
-      return !isWithinTolerance(record, this.enforcedFor(lock)?.settings.toleranceMs);
+      return !isWithinTolerance(record, this.#toleranceMsFor(lock, record));
     });
   }
 
@@ -164,11 +165,14 @@ export class PolicyPredictor implements RejectionPredictor {
 
   /** Whether the record's first write would pass under the added policy. */
   #passes(lock: LockRef, record: Violation, added: Policy): boolean {
-    const toleranceMs = this.enforcedFor(lock, added)?.settings.toleranceMs;
-    const isTolerated = isWithinTolerance(record, toleranceMs);
+    const isTolerated = isWithinTolerance(record, this.#toleranceMsFor(lock, record, added));
     return this.#rejectionsBy(lock, record, added).every(
       (each) => isTolerated && each === 'PrematureTakeover',
     );
+  }
+
+  #toleranceMsFor(lock: LockRef, { policy }: Violation, added?: Policy): number | undefined {
+    return this.enforcedFor(lock, added, policy)?.settings.toleranceMs;
   }
 
   /**
@@ -186,13 +190,26 @@ export class PolicyPredictor implements RejectionPredictor {
     const storedMs =
       record.enforcement === 'Deny' ? null : this.#clients.durationMsOf(record, record.wouldBeHolder);
     const enforced = this.enforcedFor(lock, added, record.policy);
-    const predicted = rejectionsBy(this.#store, enforced, record, storedMs);
-    if (enforced === null || added !== undefined || !this.#ignoresClusterExceptions(record)) return predicted;
-    const settings = { ...enforced.settings, exempt: { usernames: [], groups: [] } };
-    const recorded = rejectionsBy(this.#store, { ...enforced, settings }, record, storedMs).filter((reason) =>
-      provenReasons(record).includes(reason),
+    const under = (each: EnforcedLock | null) => rejectionsBy(this.#store, each, record, storedMs);
+    const heldBack = this.#underFormerLabels(lock, added)
+      .flatMap(under)
+      .filter((reason) => asStringList(record['relaxedFor']).includes(reason));
+    const ignoresExceptions =
+      enforced !== null && added === undefined && this.#ignoresClusterExceptions(record);
+    const notExempt = ignoresExceptions ? under(withoutExemptions(enforced)) : [];
+    const recorded = [...heldBack, ...notExempt].filter((reason) => provenReasons(record).includes(reason));
+    return [...new Set([...under(enforced), ...recorded])];
+  }
+
+  /**
+   * For a deleted namespace, the lock's settings under each policy that may have selected its labels and held enforcement back. A record
+   * says that some policy has relaxed a rule, but not which.
+   */
+  #underFormerLabels(lock: LockRef, added?: Policy): readonly EnforcedLock[] {
+    if (this.#store.hasNamespace(lock.namespace)) return [];
+    return heldBackSelectors(this.#store, lock.namespace).flatMap(
+      ({ ref }) => this.enforcedFor(lock, added, describePolicy(ref)) ?? [],
     );
-    return [...new Set([...predicted, ...recorded])];
   }
 
   /**
@@ -220,6 +237,10 @@ export class PolicyPredictor implements RejectionPredictor {
     const allAdded = this.#added.concat(added ?? []);
     return enforcedLockOf(this.#store, lock, this.#scope.namespace ?? null, allAdded, policyOfRecord);
   }
+}
+
+function withoutExemptions({ lock, settings }: EnforcedLock): EnforcedLock {
+  return { lock, settings: { ...settings, exempt: { usernames: [], groups: [] } } };
 }
 
 function withReasons(records: readonly Violation[], predictor: RejectionPredictor): readonly Rejected[] {

@@ -13,6 +13,7 @@ import {
   maybe,
   merged,
   minute,
+  named,
   refOf,
   spec,
   type Client,
@@ -108,6 +109,7 @@ function storyOf(namespace: string, earlier: Policies, edits: Policies = {}, isE
 
 const previews = { ...selecting, ...minute };
 const exempting = { exempt: { groups: ['system:serviceaccounts:team'] } };
+const exception = { ...named, enforcement: 'Warn' };
 const exemptingAnother = { exempt: { users: ['jane'] } };
 
 it('says yes only if enforcing rejects none of the writes that were seen', async () => {
@@ -164,6 +166,22 @@ it.each([
     storyOf('gone', { all: {} }, { all: exempting }, true),
   ],
   ['it has moved', 'no', storyOf('gone', { all: minute }, { all: {}, previews })],
+  [
+    'a policy for previews outranks an exception for the lock',
+    'no',
+    storyOf('gone', { all: exception, previews: { ...selecting, enforcement: 'Audit' }, 'gone/p': hidden }),
+  ],
+  ['no such policy does', 'yes', storyOf('gone', { all: exception, previews: selecting, 'gone/p': hidden })],
+  [
+    'the cluster tolerates more since, but not in previews',
+    'no',
+    storyOf(
+      'gone',
+      { previews: selecting },
+      { all: { tolerance: '10s' }, previews: { ...selecting, tolerance: '1s' } },
+      true,
+    ),
+  ],
   ['a condition hides the lease in a binding', 'no', storyOf('team', { all: hidden })],
   [
     'an exemption from such a condition has ended',
