@@ -11,7 +11,7 @@ import { holdsPart, packProgram, secretOf } from '../../../../src/commands/insta
 const files = { 'bin/main.js': '“é”\n'.repeat(150_000), LICENSE: 'text' };
 const program = packProgram(files, { base: 'node', command: [], env: {} });
 
-function unpack(alter: (volume: string) => void = () => undefined) {
+function unpack(alter: (volume: string) => void = () => undefined, nodeFlags: readonly string[] = []) {
   const folder = mkdtempSync(join(tmpdir(), 'lockwarden-unpack-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const volume = join(folder, 'program');
@@ -23,7 +23,7 @@ function unpack(alter: (volume: string) => void = () => undefined) {
       writeFileSync(join(volume, key), Buffer.from(value ?? '', 'base64'));
   alter(volume);
   const [, ...args] = programPatch(null, program).spec!.template!.spec!.initContainers![0]!.command!;
-  const { status, stderr } = spawnSync(process.execPath, [...args.slice(0, -2), volume, app], {
+  const { status, stderr } = spawnSync(process.execPath, [...nodeFlags, ...args.slice(0, -2), volume, app], {
     encoding: 'utf8',
   });
   return { status, stderr, app };
@@ -47,6 +47,14 @@ describe('a program in Secrets', () => {
     expect([status, existsSync(app)]).toEqual([1, false]);
     expect(stderr).toContain('was altered');
     expect(holdsPart({ data: { [last.name]: bytes.toString('base64') } }, last)).toBe(false);
+  });
+
+  it('is not unpacked on an older Node, and names the flag for another image', () => {
+    const olderNode =
+      "data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.1.0' })";
+    const { status, stderr, app } = unpack(undefined, ['--import', olderNode]);
+    expect([status, existsSync(app)]).toEqual([1, false]);
+    expect(stderr).toMatch(/needs Node 26 or later.*lockwarden install --node-image/);
   });
 
   it('is not stored again because another Node compressed it', () => {
