@@ -4,7 +4,7 @@ import { isExempt } from '../core/holder/identity.ts';
 import { lockKinds, type LockRef } from '../core/lock.ts';
 import { asStringList } from '../core/locks/json.ts';
 import { isViolationReason, type ViolationReason } from '../core/reasons.ts';
-import { deniesStaleTimes } from '../core/settings.ts';
+import { deniesStaleTimes, floorAndOwnSettings } from '../core/settings.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import { parseLooseNumber } from '../text/input/spellings.ts';
 import { restrictsCandidates } from './reelection.ts';
@@ -56,6 +56,7 @@ export function rejectionsBy(
     ? []
     : met.filter((reason) => !mayBeAskedElsewhere(store, lock, record, reason));
   if (!isPolicyGone && isNoLongerStale(record, lock)) passingNow.push('StaleRenewTime');
+  if (store.hasNamespace(record.namespace) && !deniesDeletion(lock)) passingNow.push('LiveLockDeleted');
   // Only a record with `exemptFrom` names the groups that exempted its writer.
   const mayStillBeExempt = isExemptionUnknown && record.exemptFrom === undefined;
   const onlyWarnedThen =
@@ -71,7 +72,10 @@ export function rejectionsBy(
 }
 
 /** Whether the settings exempt the writer by its name, or by a group that it is known to be in. */
-function isProvenExempt(record: Violation, { settings }: EnforcedLock): boolean {
+export function isProvenExempt(
+  record: Pick<Violation, 'requester' | 'pod' | 'exemptGroups'>,
+  { settings }: EnforcedLock,
+): boolean {
   const requester = loggedRequesterOf(record);
   const groups = [...requester.groups, ...asStringList(record.exemptGroups)];
   return isExempt({ ...requester, groups }, settings.exempt);
@@ -88,6 +92,10 @@ function newlyStale({ rule }: Violation, { settings }: EnforcedLock): readonly V
  */
 function isNoLongerStale({ rule, transition }: Violation, { settings }: EnforcedLock): boolean {
   return rule === lastingStaleClause && transition !== 'takeover' && !deniesStaleTimes(settings);
+}
+
+function deniesDeletion({ settings }: EnforcedLock): boolean {
+  return floorAndOwnSettings(settings).some(({ deletion }) => deletion === 'Deny');
 }
 
 /** Whether a policy that is about to enforce may have relaxed the record's rule. A record does not say which policy did that. */
@@ -145,6 +153,14 @@ export function provenReasons(record: Violation): readonly ViolationReason[] {
 export function exemptedFrom({ exemptFrom, rule }: Violation): readonly ViolationReason[] {
   if (exemptFrom !== undefined) return asStringList(exemptFrom).filter(isViolationReason);
   return rule === 'U14' ? ['PrematureTakeover'] : [];
+}
+
+/** Whether an exempt writer has deleted or released a lock. Any candidate may then take it at once, and that leaves no violation. */
+export function freesLockUnderExemption({
+  exemptFrom,
+  wouldBeHolder,
+}: Pick<Violation, 'exemptFrom' | 'wouldBeHolder'>): boolean {
+  return exemptFrom !== undefined && wouldBeHolder === null;
 }
 
 /** The lock that a record names. Null if the name is invalid: logs are untrusted, and a `*` would widen the suggested policy. */

@@ -106,6 +106,7 @@ export function lockoutOfChange(
   const enforced = ref && enforcing.mayElectIn(ref.namespace) ? enforcing.enforcedFor(ref) : null;
   // The log does not say whether a user of `lockwarden release` had the permission that overrides policies.
   if (enforced === null || record.releaseReason !== null) return null;
+  if (clients.isStillExempt(record.requester, enforced)) return null;
   const newDurationMs = clients.durationMsOf(record, record.newHolder);
   const [unmet] = checkRequirements({ ...record, newDurationMs }, enforced).unmet;
   if (unmet === undefined) return null;

@@ -1,17 +1,24 @@
-/** Collects what the logged changes of holder and the stored locks say about the clients of each lock. */
+/** Collects what the log and the stored locks say about the clients of each lock. */
 import type { LockRecord, LockRef, Requester } from '../../core/lock.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import { isAppointment, mayNameAnother, type HolderWrite } from '../../inspect/locks/candidacy.ts';
-import { loggedLockKey, type LoggedHolderChange, type LoggedLockName } from '../../inspect/logs/entry.ts';
+import {
+  loggedLockKey,
+  type LoggedHolderChange,
+  type LoggedLockName,
+  type LoggedViolation,
+} from '../../inspect/logs/entry.ts';
 import { keptEntriesMax } from '../../inspect/logs/newest.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { loggedRequesterOf } from '../../enforcing/requirements.ts';
+import { isProvenExempt } from '../../enforcing/rejections.ts';
+import { loggedRequesterOf, type EnforcedLock } from '../../enforcing/requirements.ts';
 
 export class SeenClients {
   readonly #lastByUser = new Map<string, LoggedHolderChange>();
   readonly #takenByIdentity = new Map<string, LoggedHolderChange>();
   readonly #takersByLock = new Map<string, Map<string, HolderWrite>>();
   readonly #lastEndByLock = new Map<string, LoggedHolderChange>();
+  readonly #lastExemptByUser = new Map<string, LoggedViolation>();
   readonly #durations = new Map<string, { readonly atMs: number; readonly ms: number | null }>();
 
   /** How each user last took each lock, and last freed it. Earlier writes may come from a version that has been replaced. */
@@ -44,6 +51,18 @@ export class SeenClients {
     if (holder !== null) keepNewest(this.#lastEndByLock, keyOf(record), change);
     // The lease duration in a logged change is that of the previous holder.
     if (holder !== null) keepNewest(this.#durations, keyOf(record, holder), { atMs, ms: leaseDurationMs });
+  }
+
+  /** Notes a write of an exempt user, because only its record shows any of a person's groups. */
+  addExemptWrite(write: LoggedViolation): void {
+    keepNewest(this.#lastExemptByUser, keyOf(write.record, write.record.requester), write);
+  }
+
+  /** Whether a user has written to the lock under an exemption that still applies. */
+  isStillExempt(username: string, enforced: EnforcedLock): boolean {
+    const { lock } = enforced;
+    const write = this.#lastExemptByUser.get(keyOf({ ...lock, lockKind: lock.kind }, username));
+    return write !== undefined && isProvenExempt(write.record, enforced);
   }
 
   /** Notes the lease duration of a present holder. It counts as newer than any logged one. */

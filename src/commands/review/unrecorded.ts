@@ -3,10 +3,13 @@ import { lockKinds } from '../../core/lock.ts';
 import { isViolationReason, type ViolationReason } from '../../core/reasons.ts';
 import { builtInDefaults, responsiblePolicyFor } from '../../core/settings.ts';
 import { enforcedLockOf, policiesHashOf } from '../../enforcing/enforced.ts';
+import { freesLockUnderExemption, isProvenExempt, lockOf } from '../../enforcing/rejections.ts';
 import { requiredReasonsOf, type EnforcedLock } from '../../enforcing/requirements.ts';
 import { afterDeletion } from '../../features/summary/notes.ts';
 import type { SummaryNote } from '../../features/summary/summary.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { requirements } from '../../policy/values.ts';
+import type { PolicyPredictor } from './enforcing.ts';
 import { exampleLocks, type Question, type UnwatchedScope } from './unwatched.ts';
 
 /** Finds the namespaces for which the summary has dropped records of allowed writes that enforcing may now reject. */
@@ -56,4 +59,33 @@ function rejects(lock: EnforcedLock | null, rule: ViolationReason): boolean {
   if (lock?.settings.enforcement[rule] !== 'Deny') return false;
   const isRequirement = requirements.some(({ reason }) => reason === rule);
   return !isRequirement || requiredReasonsOf(lock.settings).includes(rule);
+}
+
+/**
+ * Finds the namespaces in which a writer has freed a lock under an exemption that has ended since. Without it, a deletion may still pass,
+ * but the next holder would be rejected until the old lease expires.
+ */
+export class EndedExemptions {
+  readonly #enforcing: PolicyPredictor;
+  readonly #lastByNamespace = new Map<string, UnwatchedScope>();
+
+  constructor(enforcing: PolicyPredictor) {
+    this.#enforcing = enforcing;
+  }
+
+  get unwatched(): readonly UnwatchedScope[] {
+    return [...this.#lastByNamespace.values()];
+  }
+
+  addExemptWrite({ record, lastMs }: LoggedViolation): void {
+    if (!freesLockUnderExemption(record)) return;
+    const { namespace } = record;
+    const lock = lockOf(record);
+    const now = lock && this.#enforcing.mayElectIn(namespace) ? this.#enforcing.enforcedFor(lock) : null;
+    if (now === null || isProvenExempt(record, now)) return;
+    if (!Object.values(now.settings.enforcement).includes('Deny')) return;
+    const since = new Date(lastMs).toISOString();
+    if (since > (this.#lastByNamespace.get(namespace)?.since ?? ''))
+      this.#lastByNamespace.set(namespace, { policy: now.settings.policy, namespace, adds: 'users', since });
+  }
 }

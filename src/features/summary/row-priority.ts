@@ -4,7 +4,13 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { dedicatedRequirements } from '../../policy/values.ts';
 import { rejectionRecordSchema } from '../../webhook/log/record-schema.ts';
 import { enforcedLockOf, policiesHashOf } from '../../enforcing/enforced.ts';
-import { exemptedFrom, lockOf, provenReasons, rejectionsBy } from '../../enforcing/rejections.ts';
+import {
+  exemptedFrom,
+  freesLockUnderExemption,
+  lockOf,
+  provenReasons,
+  rejectionsBy,
+} from '../../enforcing/rejections.ts';
 import type { SummaryNote } from './summary.ts';
 
 /** What decides whether a row is worth keeping: whether its namespace exists, and whether the policies allow its write. */
@@ -28,7 +34,8 @@ export function rowPriorityBy(store: PolicyStore): Worth {
       if (record === undefined || lock === null) return undefined;
       // A later policy may also require something of the candidate.
       const required = record.wouldBeHolder === null ? [] : dedicatedRequirements.map(({ reason }) => reason);
-      const rules = [...provenReasons(record), ...exemptedFrom(record), ...required];
+      const ofSuccessor = freesLockUnderExemption(record) ? ['PrematureRecreation'] : [];
+      const rules = [...provenReasons(record), ...exemptedFrom(record), ...required, ...ofSuccessor];
       if (rules.length > 0) {
         const enforced = enforcedLockOf(store, lock, lock.namespace, [], record.policy);
         if (rejectionsBy(store, enforced, record).length > 0) return undefined;

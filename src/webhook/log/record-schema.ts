@@ -52,7 +52,9 @@ export const rejectionRecordSchema = z.strictObject({
     ),
   exemptFrom: reasons
     .optional()
-    .describe('Those of these reasons that could reject the write if the requester were not exempt.'),
+    .describe(
+      'Only for an exempt requester: the reasons that could otherwise reject the write. May be empty.',
+    ),
   exemptGroups: z
     .array(text)
     .optional()

@@ -8,7 +8,7 @@ import { describePolicy } from '../../../../src/policy/policy-ref.ts';
 import { lock } from '../../../support/locks.ts';
 import { changeLine } from '../../../support/inspect/log-lines.ts';
 import { storeOf } from '../../../support/inspect/reports.ts';
-import { afterRollout, install, row, type Installation } from './support/installation.ts';
+import { afterRollout, install, row, violationLine, type Installation } from './support/installation.ts';
 import {
   afterElections,
   clientOf,
@@ -123,7 +123,18 @@ describe.each<Policies>([{}, { 'team/p': { leaseDuration: { max: '2m' } } }])(
       changeLine('11:50:00', 'a', 'laptop', { name: lock.name, requester: 'jane' }),
     ) as object;
 
+    const warned = violationLine(10, {
+      name: lock.name,
+      requester: 'jane',
+      pod: null,
+      reason: 'LeaseDurationOutOfBounds',
+      neverRefusedFor: ['LeaseDurationOutOfBounds'],
+      exemptFrom: ['LeaseDurationOutOfBounds'],
+      exemptGroups: ['sre'],
+    });
+
     it.each([
+      ['has been exempt through its group', [taken, warned], {}, /^Yes/],
       ['is in the log', [taken], {}, /^No:[^]*90 s is more than 60 s.*unless it is exempt \(its groups/],
       ['is in no log', [], {}, /^No:[^]*90 s is more than 60 s.*unless it is exempt \(its user/],
       ['is exempt by name', [taken], { users: ['jane'] }, /^Yes/],
@@ -234,6 +245,14 @@ it.each([
   ) as object;
   const cluster = { ...afterRollout({}, [line]), policies: { all: { ...onlyApp, exempt } } };
   expect((await ask(cluster)).out).toMatch(text);
+});
+
+it('knows the group of a former holder from a write that it has exempted', async () => {
+  const by = { name: 'orders', requester: 'jane', pod: null };
+  const line = JSON.parse(changeLine('11:50:00', 'a', 'laptop', { ...by, transition: 'takeover' })) as object;
+  const exempted = violationLine(10, { ...by, exemptFrom: ['CandidateNotAllowed'], exemptGroups: ['sre'] });
+  const policies = { all: { ...onlyApp, exempt: { groups: ['sre'] } } };
+  expect((await ask({ ...afterRollout({}, [line, exempted]), policies })).out).toMatch(/^Yes/);
 });
 
 describe('a no', () => {
