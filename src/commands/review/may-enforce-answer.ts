@@ -1,10 +1,12 @@
 /** `lockwarden review --may-enforce`: asks the cluster, and prints the answer. */
 import { usageError } from '../../runtime/errors.ts';
 import { foldLeftOut } from '../../inspect/locks/exception.ts';
-import { checkMayEnforce } from './may-enforce.ts';
+import { checkMayEnforce, type MayEnforceReport } from './may-enforce.ts';
 import { formatData } from '../../text/print/data.ts';
 import { coverageAsJson } from '../../features/summary/coverage.ts';
 import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
+import { localTimeZone } from '../cli/local-time-zone.ts';
+import { parseMoment } from '../cli/moment.ts';
 import { withCaveatsPrinted, locateLogSources } from '../cli/review-io.ts';
 import { renderMayEnforce, mayEnforceHeadline } from './may-enforce-text.ts';
 import type { ReviewCommandOptions } from './options.ts';
@@ -18,10 +20,14 @@ export async function answerMayEnforce(options: ReviewCommandOptions, io: Comman
   const { output } = options;
   if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
   if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
-  const result = await checkMayEnforce(
-    await locateLogSources({ ...options, since: options.since ?? defaultSince, cluster: true }, io),
-    withCaveatsPrinted(io),
-  );
+  const { since = defaultSince } = options;
+  const readerIo = withCaveatsPrinted(io);
+  const sources = await locateLogSources({ ...options, since, cluster: true }, io);
+  const result = await checkMayEnforce(sources, readerIo);
+  if (needsLaterStart(result, since))
+    readerIo.onCaveat(
+      'when you ask again, give --since a duration, because waiting does not move a fixed start',
+    );
   if (output === 'policies') {
     io.stdout.write(result.policies);
     for (const line of [mayEnforceHeadline(result), ...foldLeftOut(result.leftOutWriters)])
@@ -31,4 +37,10 @@ export async function answerMayEnforce(options: ReviewCommandOptions, io: Comman
     io.stdout.write(formatData({ ...published, coverage: coverageAsJson(result.coverage) }, output));
   } else io.stdout.write(renderMayEnforce(result, layoutOf(output, io)));
   return { yes: 0, no: exitCodeForFindings, 'not known': 1 }[result.answer];
+}
+
+/** Whether the period has to begin later for a yes, although its start is a date or a time of day. */
+function needsLaterStart({ answer, doubts }: MayEnforceReport, since: string): boolean {
+  const isTooEarly = doubts.some(({ kind }) => kind === 'Gap' || kind === 'NewChecks');
+  return answer === 'not known' && isTooEarly && parseMoment(since, localTimeZone())?.kind !== 'duration';
 }

@@ -76,3 +76,13 @@ it('names what is missing, and says yes for a shorter period and for other names
   for (const options of [{ since: '1h' }, { namespace: 'team' }])
     expect((await review({ mayEnforce: true, ...options })).code).toBe(0);
 });
+
+it.each([
+  ['2h', false],
+  [time(120), true],
+])('says whether waiting moves the start %s', async (since, isFixed) => {
+  const { review } = await install({ ...afterRollout(), policies: { 'add-ons': p } });
+  const { out, err } = await review({ mayEnforce: true, since });
+  expect(out).toContain('Ask again');
+  expect(err.includes('give --since a duration')).toBe(isFixed);
+});
