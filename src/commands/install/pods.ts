@@ -11,7 +11,7 @@ import { unpackerName } from './source.ts';
 const unpackScript = `const fs = require('fs'), path = require('path');
 const [digest, from, to] = process.argv.slice(1);
 const fail = (message) => { console.error(message); process.exit(1); };
-if (parseInt(process.versions.node) < 26) fail('lockwarden needs Node 26 or later, and this image has ' + process.version + '; name another with lockwarden install --node-image');
+if (parseInt(process.versions.node) < 26) fail('lockwarden needs Node 26 or later, and this image has ' + process.version + '; install again with --node-image, and name a newer one');
 const parts = fs.readdirSync(from).filter((name) => !name.startsWith('.')).sort().map((name) => fs.readFileSync(path.join(from, name)));
 let whole = '';
 try { whole = require('zlib').gunzipSync(Buffer.concat(parts)); } catch {}

@@ -54,7 +54,7 @@ describe('a program in Secrets', () => {
       "data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.1.0' })";
     const { status, stderr, app } = unpack(undefined, ['--import', olderNode]);
     expect([status, existsSync(app)]).toEqual([1, false]);
-    expect(stderr).toMatch(/needs Node 26 or later.*lockwarden install --node-image/);
+    expect(stderr).toMatch(/needs Node 26 or later.*--node-image/);
   });
 
   it('is not stored again because another Node compressed it', () => {
