@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
@@ -19,7 +19,6 @@ import { last, loadLastRelease, present, repository, type Version } from './supp
 
 const timeout = 900_000;
 const lock = { namespace: 'fake-calls', name: 'orders' };
-const polling = { timeout: 120_000, interval: 1_000 };
 
 let cluster: KindCluster;
 
@@ -80,11 +79,11 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
       '-n',
       lock.namespace,
       'wait',
-      '--for=condition=Ready',
+      '--for=jsonpath={.status.phase}=Succeeded',
       '--timeout=2m',
       `pod/${standby}`,
     );
-    const log = await vi.waitUntil(() => cluster.log(lock.namespace, standby), polling);
+    const log = await cluster.log(lock.namespace, standby);
     const fake = Array.from({ length: 18 }, () => 200);
     expect(JSON.parse(log)).toEqual({ fake, take: 403, release: 403, recreate: 403 });
     expect(await holderAfterRenewal(cluster, lock)).toBe(holder);
