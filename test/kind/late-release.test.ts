@@ -14,7 +14,13 @@ import { candidates } from './support/electors.ts';
 const namespace = 'late-release';
 const lock = 'orders';
 const leaseSeconds = 30;
-const flags = ['--release-on-cancel', `--lease-duration=${leaseSeconds}s`, '--renew-deadline=20s'];
+// client-go 0.38 checks the holder before it releases, so the candidates release as older versions do.
+const flags = [
+  '--release-on-cancel',
+  '--blind-release',
+  `--lease-duration=${leaseSeconds}s`,
+  '--renew-deadline=20s',
+];
 const polling = { timeout: 180_000, interval: 250 };
 
 let cluster: KindCluster;
