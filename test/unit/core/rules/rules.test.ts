@@ -69,7 +69,7 @@ const odd = 'the record cannot be read, or would be read differently by differen
 const release = 'a live lock is released or cut short by someone other than its holder';
 const renewal = 'a live lock is renewed or lengthened by a pod that goes by another identity';
 const tampered = "the API server's stamps of a live lock are removed, forged, back-dated or planted";
-const deletion = 'a live lock is deleted by another than its holder';
+const deletion = 'a live lock is deleted by someone who is not known to be its holder';
 const skew = "the recorded renew time is far from the API server's time";
 const count = 'the transition count does not grow by one on a change of holder, or changes without one';
 
