@@ -71,6 +71,21 @@ const clusters = fc.record({
 });
 type Cluster = typeof clusters extends fc.Arbitrary<infer T> ? T : never;
 
+const healthy: Cluster = {
+  configuration: 'filled',
+  heartbeatAgeS: 2,
+  isSuspended: false,
+  hasStandIn: true,
+  hasBypass: false,
+  failingTask: null,
+  servers: {},
+  enforcement: 'Deny',
+  deadHolder: 'Wait',
+  stop: null,
+  holder: 'its pod is known',
+  renewedAgoMs: 2_000,
+};
+
 const parts = [
   'configuration',
   'heartbeat',
@@ -284,20 +299,6 @@ it('a headline never contradicts what follows', async () => {
       if (/no problem/i.test(first)) expect(first, command).not.toMatch(exposure);
     }
   });
-  const healthy: Cluster = {
-    configuration: 'filled',
-    heartbeatAgeS: 2,
-    isSuspended: false,
-    hasStandIn: true,
-    hasBypass: false,
-    failingTask: null,
-    servers: {},
-    enforcement: 'Deny',
-    deadHolder: 'Wait',
-    stop: null,
-    holder: 'its pod is known',
-    renewedAgoMs: 2_000,
-  };
   const changes: readonly Partial<Cluster>[] = [
     {},
     { holder: 'its pod is not known' },
@@ -317,12 +318,16 @@ it('an object that was not read never becomes a claim', async () => {
     if (shown.status.protected) expect(truth.status.protected).toBe(true);
     if (shown.status.protection.answer === 'no') expect(truth.status.protected).toBe(false);
     if (shown.status.protection.remedy !== null) expect(truth.status.protection.remedy).not.toBeNull();
-    expect([truth.row.protection, null]).toContain(shown.row.protection);
+    // Without a webhook and a heartbeat, a theft passes whether or not a suspension is left over.
+    const isGone = cluster.configuration === 'missing' && cluster.heartbeatAgeS === null;
+    expect([truth.row.protection, null, ...(isGone ? ['Nothing'] : [])]).toContain(shown.row.protection);
     expect([truth.row.ifHolderDies?.action, undefined]).toContain(shown.row.ifHolderDies?.action);
     expect([truth.explanation.takeover?.outcome, undefined]).toContain(shown.explanation.takeover?.outcome);
     expect([truth.explanation.whileDown, 'Unknown']).toContain(shown.explanation.whileDown);
   });
-  await fc.assert(property, runs);
+  const leftOver = { ...healthy, configuration: 'missing', heartbeatAgeS: null, isSuspended: true };
+  const hiding = { parts: ['suspension' as const], error: new KubeError('forbidden', 'it is denied') };
+  await fc.assert(property, { ...runs, examples: [[leftOver, hiding]] });
   expect([...promised]).toEqual(expect.arrayContaining(['Enforcing', 'Release', null]));
 });
 
