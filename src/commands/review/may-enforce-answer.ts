@@ -1,6 +1,7 @@
 /** `lockwarden review --may-enforce`: asks the cluster, and prints the answer. */
 import { usageError } from '../../runtime/errors.ts';
 import { foldLeftOut } from '../../inspect/locks/exception.ts';
+import { firstFileNote } from '../../inspect/logs/source.ts';
 import { checkMayEnforce, type MayEnforceReport } from './may-enforce.ts';
 import { formatData } from '../../text/print/data.ts';
 import { coverageAsJson } from '../../features/summary/coverage.ts';
@@ -19,7 +20,8 @@ const defaultSince = '7d';
 export async function answerMayEnforce(options: ReviewCommandOptions, io: CommandIo): Promise<number> {
   const { output } = options;
   if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
-  if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
+  if (options.files.length > 0)
+    throw usageError(`--may-enforce asks a cluster: give no files${firstFileNote(options.files)}`);
   const { since = defaultSince } = options;
   const readerIo = withCaveatsPrinted(io);
   const sources = await locateLogSources({ ...options, since, cluster: true }, io);

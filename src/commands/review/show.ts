@@ -1,4 +1,5 @@
 /** `lockwarden review show`: explains one rejected write to a lock, selected by the UID of its admission request. */
+import { existsSync } from 'node:fs';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { findRejectionByUid, type RejectionWithRemedy } from './find-rejection.ts';
 import { explainRejection, type RejectionExplanation } from './story.ts';
@@ -30,10 +31,7 @@ const lineMax = 110;
  */
 export async function runReviewShowCommand(options: ReviewShowOptions, io: CommandIo): Promise<number> {
   const { uid, output } = options;
-  if (uid.length < uidLengthMin) {
-    const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
-    throw usageError(`\`${uid}\` is too short for a uid: ${advice}`);
-  }
+  checkUid(options);
   const { rejection, ofLock, losses, ...wayOut } = await findRejectionByUid(
     uid,
     await locateLogSources(options, io),
@@ -47,6 +45,16 @@ export async function runReviewShowCommand(options: ReviewShowOptions, io: Comma
     if (found.note !== '') io.stderr.write(`lockwarden: ${found.note}\n`);
   } else throw new LockwardenError('StorageFailed', found.note);
   return 0;
+}
+
+/** Rejects a UID that is missing or too short, before the command waits for a log on standard input. */
+function checkUid({ uid, files }: ReviewShowOptions): void {
+  if (files.length === 0 && existsSync(uid))
+    throw usageError(`\`${uid}\` is a file: give a uid before it (-o wide shows them)`);
+  if (uid.length < uidLengthMin) {
+    const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
+    throw usageError(`\`${uid}\` is too short for a uid: ${advice}`);
+  }
 }
 
 /** Says whether and how the write could be allowed. Only `-o policies` prints the policy, because the writer may be a thief. */

@@ -50,8 +50,14 @@ export function readingStartOf({ fromMs, nowMs }: AskedPeriod): string | null {
 /** Throws a usage error if more than one of files, `--cluster` and `--live` is given. */
 export function requireOneSource({ live, cluster, files }: LogSourceOptions): void {
   if (live && (cluster || files.length > 0))
-    throw usageError('--live reads no logs: give neither files nor --cluster');
-  if (cluster && files.length > 0) throw usageError('give files or --cluster, not both');
+    throw usageError(`--live reads no logs: give neither files nor --cluster${firstFileNote(files)}`);
+  if (cluster && files.length > 0)
+    throw usageError(`give files or --cluster, not both${firstFileNote(files)}`);
+}
+
+/** Names the first file for an error message. The user may have meant no file, as with the time after a date that lacks quotes. */
+export function firstFileNote([file]: readonly string[]): string {
+  return file === undefined ? '' : ` (\`${file}\` counts as a file)`;
 }
 
 /** One reading of logs. It connects on first use, because files need no kubeconfig, nor does `--server` with a CA and a token. */

@@ -160,7 +160,7 @@ describe('lockwarden review --live --server', () => {
     [{ namespace: 'other', follow: true }, 'rejects: you cannot watch resource "rejections"'],
     [{ namespace: undefined }, 'at the cluster scope'],
     [{ tokenFile: undefined }, '--live needs a token'],
-    [{ files: ['a.log'] }, 'reads no logs'],
+    [{ files: ['a.log'] }, 'reads no logs: give neither files nor --cluster (`a.log` counts as a file)'],
   ])('fails with %o', (change, message) => expect(run({ ...options, ...change })).rejects.toThrow(message));
 
   it.each([false, true])('fails with a wrong CA, token or server (follow: %s)', async (isFollowing) => {

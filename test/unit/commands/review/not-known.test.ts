@@ -213,7 +213,7 @@ describe('the period', () => {
   it('cannot be read from a saved file', async () => {
     expect(await ask(healthy, { files: ['night.json'] })).toMatchObject({
       out: '',
-      err: expect.stringContaining('give no files') as string,
+      err: expect.stringContaining('give no files (`night.json` counts as a file)') as string,
     });
   });
 });

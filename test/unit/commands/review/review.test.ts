@@ -96,7 +96,7 @@ describe('lockwarden review', () => {
     [{}, 'there is no log to read'],
     [{ files: ['missing.log'] }, 'there is no such file'],
     [{ files: [import.meta.dirname] }, 'it is a folder'],
-    [{ files: ['x'], cluster: true, kubeconfig: 'missing' }, 'not both'],
+    [{ files: ['12:00'], cluster: true, kubeconfig: 'missing' }, 'not both (`12:00` counts as a file)'],
     [{ holder: '' }, '--holder is empty'],
     [{ since: 'yesterday' }, '--since does not take'],
     [{ limit: '0' }, '--limit does not take'],
