@@ -42,9 +42,11 @@ function warnOfUnknownVariables(command: Command): void {
 /** Ignores EPIPE: `lockwarden --help | head` is not a failure, and the server must keep running if nobody reads its log. */
 export function ignoreClosedPipes(): void {
   for (const stream of [process.stdout, process.stderr])
-    stream.on('error', (error) => {
-      if (systemErrorCodeOf(error) !== 'EPIPE') throw error;
-    });
+    if (stream.listenerCount('error', throwUnlessClosedPipe) === 0) stream.on('error', throwUnlessClosedPipe);
+}
+
+function throwUnlessClosedPipe(error: Error): void {
+  if (systemErrorCodeOf(error) !== 'EPIPE') throw error;
 }
 
 function reportFailure(error: unknown, command: string): number {

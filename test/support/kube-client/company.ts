@@ -32,7 +32,12 @@ export function turnOffNodeChecks(): void {
   const name = 'NODE_TLS_REJECT_UNAUTHORIZED';
   const before = process.env[name];
   vi.stubEnv(name, '0');
-  onTestFinished(() => void vi.stubEnv(name, before));
+  // Node warns that connections are insecure, which would alarm those who run the tests.
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => {
+    warn.mockRestore();
+    vi.stubEnv(name, before);
+  });
 }
 
 export async function listen(server: Server): Promise<number> {
