@@ -48,8 +48,9 @@ export async function runReviewShowCommand(options: ReviewShowOptions, io: Comma
 }
 
 /** Rejects a UID that is missing or too short, before the command waits for a log on standard input. */
-function checkUid({ uid, files }: ReviewShowOptions): void {
-  if (files.length === 0 && existsSync(uid))
+function checkUid({ uid, files, cluster, live = false }: ReviewShowOptions): void {
+  const namesSource = files.length > 0 || cluster || live;
+  if (!namesSource && existsSync(uid))
     throw usageError(`\`${uid}\` is a file: give a uid before it (-o wide shows them)`);
   if (uid.length < uidLengthMin) {
     const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;

@@ -137,6 +137,10 @@ describe('lockwarden review show', () => {
   it.each([
     [{ uid: 'rev' }, 'too short'],
     [{ uid: import.meta.filename, files: [] }, 'show.test.ts` is a file: give a uid before it'],
+    [
+      { uid: import.meta.filename, files: [], cluster: true, kubeconfig: 'missing' },
+      '`missing` does not exist',
+    ],
     [{ uid: 'review' }, 'several uids start with `review`'],
     [{ uid: 'abcd' }, 'the logs have no rejection `abcd`'],
     [{ since: '1h' }, 'the logs have no rejection'],
