@@ -320,7 +320,8 @@ it('an object that was not read never becomes a claim', async () => {
     if (shown.status.protection.remedy !== null) expect(truth.status.protection.remedy).not.toBeNull();
     // Without a webhook and a heartbeat, a theft passes whether or not a suspension is left over.
     const isGone = cluster.configuration === 'missing' && cluster.heartbeatAgeS === null;
-    expect([truth.row.protection, null, ...(isGone ? ['Nothing'] : [])]).toContain(shown.row.protection);
+    const isLeftOverHidden = isGone && cluster.isSuspended && hiding.parts.includes('suspension');
+    expect([isLeftOverHidden ? 'Nothing' : truth.row.protection, null]).toContain(shown.row.protection);
     expect([truth.row.ifHolderDies?.action, undefined]).toContain(shown.row.ifHolderDies?.action);
     expect([truth.explanation.takeover?.outcome, undefined]).toContain(shown.explanation.takeover?.outcome);
     expect([truth.explanation.whileDown, 'Unknown']).toContain(shown.explanation.whileDown);
