@@ -23,6 +23,7 @@ import {
   isSameRenewal,
   podThatTookLock,
   wasHandedOn,
+  type ObservedStoredLock,
 } from './stored.ts';
 import type { Interval, MonotonicMs } from '../time/time.ts';
 
@@ -127,6 +128,7 @@ function tombstoneOf(
     observation: renewalObservationOf(promise, at, clockJumpedAt),
     attribution: by,
     holderPod: holderPodOf(promise, known.holderPodFacts) ?? holderPod,
+    ...rememberedElectionOf(promise),
     ...(mayBeOver && { mayBeOver }),
   };
 }
@@ -172,7 +174,13 @@ function knownHolderPodsFor(
     requesterSuperseded: uid !== null && uid !== holderPod?.uid && writers.some((each) => each?.uid === uid),
     ...(held && holderPod && isPodFactOutdated(held, holderPodFacts) && { isHolderPodOutdated: true }),
     ...(held && holderPod && wasHandedOn(held, holderPodFacts, holderPod) && { isHandedOn: true }),
+    ...(held && rememberedElectionOf(held)),
   };
+}
+
+function rememberedElectionOf({ term }: ObservedStoredLock): Pick<KnownHolderPods, 'electionLeaseMs'> {
+  const { electionLeaseMs } = term;
+  return electionLeaseMs === undefined ? {} : { electionLeaseMs };
 }
 
 /** Whether it is known who wrote the lease of a tombstone. */

@@ -40,6 +40,7 @@ import {
   stampRemovalTheft,
   mayTakeExpired,
   personWithKubectl,
+  programWithKubeconfig,
   simulatedPodRequester,
   standInDecisionOf,
   theftMethodsFor,
@@ -274,17 +275,18 @@ function attemptAsCandidate(
   return attemptWithHelp(way, target, { ...plain, conditions }, thief);
 }
 
-/** Simulates a theft, and if that is rejected, tries it with help: a person with kubectl frees the lock, and the thief takes it. */
+/** Simulates a theft, and if that is rejected, tries it with help: somebody else frees the lock, and the thief takes it. */
 function attemptWithHelp(
   way: TheftMethod,
   target: TheftTarget,
   settings: Settings,
   thief: Requester,
 ): TheftAttempt {
-  const alone = simulateTheft(way, target, settings, thief);
-  return alone.isRejected && waysThatNeedFacts.includes(way)
-    ? simulateTheft(way, target, settings, thief, personWithKubectl)
-    : alone;
+  let attempt = simulateTheft(way, target, settings, thief);
+  if (!waysThatNeedFacts.includes(way)) return attempt;
+  for (const helper of [personWithKubectl, programWithKubeconfig])
+    if (attempt.isRejected) attempt = simulateTheft(way, target, settings, thief, helper);
+  return attempt;
 }
 
 /**

@@ -116,6 +116,9 @@ export const anonymousAccount = '-';
 /** A simulated person, who has no pod, and whom no policy names. */
 export const personWithKubectl: Requester = { username: '-', groups: ['system:authenticated'], pod: null };
 
+/** A simulated program with a kubeconfig, which writes under the holder's field manager. */
+export const programWithKubeconfig: Requester = { ...personWithKubectl };
+
 export function isAnonymousThief({ username }: Requester): boolean {
   return username.endsWith(`:${anonymousAccount}`);
 }
@@ -243,7 +246,7 @@ const anybody: Requester = { username: '', groups: [], pod: null };
 function afterRenewal(target: TheftTarget): LockMoment {
   // Replicas do not share the holder's pod if its identity is too long. The thief may then reach one that does not know the pod.
   const isShared = (target.memory.stored?.holder?.length ?? 0) <= identityLengthMax;
-  const memory = isShared ? target.memory : { ...target.memory, known: noSharedLockFacts };
+  const memory = asOfNewReplica(isShared ? target.memory : { ...target.memory, known: noSharedLockFacts });
   const atMs = nextSecond(target);
   const moment = { memory, atMs };
   const victim = recordOf(target);
@@ -255,6 +258,14 @@ function afterRenewal(target: TheftTarget): LockMoment {
   const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, anybody);
   const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
   return { memory: afterWrite(storedAt, write, null), atMs };
+}
+
+/** Forgets that an edited lock was a running election, as a replica that started after the edit does not know that. */
+function asOfNewReplica(memory: LockMemory): LockMemory {
+  const { stored } = memory;
+  if (stored?.term.electionLeaseMs === undefined) return memory;
+  const { electionLeaseMs: _, ...term } = stored.term;
+  return { ...memory, stored: { ...stored, term } };
 }
 
 function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Decision['effect']): LockMemory {

@@ -54,10 +54,21 @@ describe('a pod that was found by its name', () => {
   it('counts against a pod whose name is only a part of it', () =>
     expect(evidenceFor(ofDb0, release, pod('db'), found('db-0'))).toBe('another name'));
 
-  it('does not count against a pod whose name is in the identity too', () => {
+  it('counts against a pod whose name is in the identity too, in a running election', () => {
     const holder = `db-0.shop_${uuid}`;
     expect(evidenceFor(holder, release, pod('cleaner'), found('db-0'))).toBe('another name');
-    expect(evidenceFor(holder, release, pod('shop'), found('db-0'))).toBeNull();
+    expect(evidenceFor(holder, release, pod('shop'), found('db-0'))).toBe('another name');
+  });
+
+  it('does not count against a pod of the same name in another namespace', () => {
+    const namesake = { ...pod('db-0', 'another uid'), username: 'system:serviceaccount:green:candidate' };
+    expect(evidenceFor(ofDb0, release, namesake, found('db-0'))).toBeNull();
+  });
+
+  it('does not count against a pod on a node of the same name, but on one with a part of it', () => {
+    const on = (node: string) => ({ ...pod('agent'), pod: { name: 'agent', uid: 'agent', node } });
+    expect(evidenceFor(ofDb0, release, on('db-0.example'), found('db-0'))).toBeNull();
+    expect(evidenceFor(ofDb0, release, on('db'), found('db-0'))).toBe('another name');
   });
 });
 

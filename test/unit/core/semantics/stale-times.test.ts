@@ -107,7 +107,9 @@ describe('the times of the last holder', () => {
   it.each([
     ['', 'free', free, 10_000],
     ['S3 Deny', 'free', free, 20_000],
-    ['S3 Deny', 'expired', record({ durationS: 1 }), 10_000],
+    ['', 'expired', record({ durationS: 1 }), 10_000],
+    ['S3 Deny', 'expired', record({ durationS: 1, transitions: 1 }), 10_000],
+    ['S3 Deny', 'expired', record({ durationS: 1 }), 20_000],
   ])(
     'S3: in whole seconds, which a slow clock can repeat, get `%s` in a %s lock',
     (answer, _, last, afterMs) => {
@@ -115,6 +117,15 @@ describe('the times of the last holder', () => {
       expect(staleness(judged(then!, now!, afterMs))).toBe(answer);
     },
   );
+
+  it.each([
+    ['', 1],
+    ['S1 Deny', 0],
+  ])('S1: repeated by a clock that is 2.5 s behind, get `%s` with %i transitions', (answer, transitions) => {
+    const records = [record({ durationS: 3 }), byB({ durationS: 3, transitions })];
+    const [then, now] = records.map((each) => withTimes(each, '2026-03-01T12:00:00Z'));
+    expect(staleness(judged(then!, now!, 3_400, builtInDefaults))).toBe(answer);
+  });
 });
 
 describe('a holder whose clock is behind', () => {

@@ -85,7 +85,7 @@ const oldLeader = (changes?: Partial<LockRecord>, manager?: string): Situation =
   ...runningElection(changes, manager),
   isFound: true,
 });
-const byKubectl = 'Partial HolderPodGuessed DeleteAndCreate';
+const byImitators = 'Partial HolderPodGuessed EmptyAndTake ShortenAndTake DeleteAndCreate';
 const exempting = { exempt: { users: [account] } };
 const besideList = { spec: { ...exempting, candidates: { serviceAccounts: ['app'] } } };
 const free = { record: { holder: null } };
@@ -119,10 +119,10 @@ describe('a theft now', () => {
     ],
     ['from a leader that was there first', 'Enforcing', oldLeader()],
     ['after its lease has expired', 'Enforcing', { ...oldLeader(), ...expired }],
-    ['if kubectl can delete its long lease', byKubectl, oldLeader({ leaseDurationMs: 600_000 })],
-    ['or its lock without a count', byKubectl, oldLeader({ transitions: null })],
-    ['or the lock of a script', byKubectl, oldLeader({}, 'kubectl-replace')],
-    ['or a lock that was never renewed', byKubectl, oldLeader({ acquireTime: record().renewTime })],
+    ['if a kubeconfig can end its long lease', byImitators, oldLeader({ leaseDurationMs: 600_000 })],
+    ['or its lock without a count', byImitators, oldLeader({ transitions: null })],
+    ['or the lock of a script', byImitators, oldLeader({}, 'kubectl-replace')],
+    ['or a lock that was never renewed', byImitators, oldLeader({ acquireTime: record().renewTime })],
     [
       'from a process without a pod',
       'Partial HolderUnknown EmptyAndTake ShortenAndTake',
