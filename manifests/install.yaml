@@ -1497,8 +1497,6 @@ rules:
   resourceNames:
   - lockwarden-stand-in
   - lockwarden-heartbeat
-  - lockwarden-switch
-  - lockwarden-guard
   resources:
   - validatingadmissionpolicybindings
   verbs:
@@ -1564,6 +1562,15 @@ rules:
   - lockpolicies/status
   verbs:
   - patch
+- apiGroups:
+  - admissionregistration.k8s.io
+  resourceNames:
+  - lockwarden-switch
+  - lockwarden-guard
+  resources:
+  - validatingadmissionpolicybindings
+  verbs:
+  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

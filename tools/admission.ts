@@ -5,6 +5,7 @@ import { standInScopeOf } from '../src/features/stand-in/scope-of-policies.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
 import { webhookOptionsFor } from '../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../src/policy/store.ts';
+import { withCallKey } from '../src/webhook/registration/call-key.ts';
 import { desiredWebhookConfiguration } from '../src/webhook/registration/webhook-configuration.ts';
 
 const ownNamespace = 'lockwarden-system';
@@ -16,8 +17,7 @@ export function defaultAdmissionObjects(): readonly JsonObject[] {
   const username = `system:serviceaccount:${ownNamespace}:lockwarden`;
   const configuration = desiredWebhookConfiguration({
     ...webhookOptionsFor(store, ownNamespace),
-    callKey: 'random-key',
     certainThefts: provableTheftsOf(scope, store, { ownNamespace, username, clockSkewMs: 0 }),
   });
-  return [configuration, ...standInObjects({ scope, ownNamespace, username })];
+  return [withCallKey(configuration, 'random-key'), ...standInObjects({ scope, ownNamespace, username })];
 }

@@ -17,11 +17,10 @@ rules:
     resources: [validatingadmissionpolicies]
     resourceNames: [lockwarden-switch, lockwarden-guard]
     verbs: [get, list, watch, update]
-  # Their bindings confine them to Leases, so lockwarden may only read those. Bindings with the policies' own names may be left over, and
-  # the check of the confinement reads them. In a rollout, a leader of 0.9.0 also watches them.
+  # Their bindings confine them to Leases, so lockwarden may only read those.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicybindings]
-    resourceNames: [lockwarden-stand-in, lockwarden-heartbeat, lockwarden-switch, lockwarden-guard]
+    resourceNames: [lockwarden-stand-in, lockwarden-heartbeat]
     verbs: [get, list, watch]
   # The watch shows when locks were really written and deleted. The API server requires `get` on all Leases from anyone who writes an
   # admission policy with a Lease parameter, as the stand-in has. It reveals no more than `list`.
@@ -34,7 +33,8 @@ rules:
     resources: [configmaps, endpoints]
     verbs: [list, watch]
   # To look up whether a holder's process still runs, if a decision depends on it. A short `watch` by name returns the last state of a
-  # deleted pod. A short one of a namespace shows whether a workload still runs after another one has taken its lock.
+  # deleted pod. A short one of a namespace shows whether a workload still runs after another one has taken its lock. One by address
+  # shows whether a team's pod has sent a call.
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, watch]
@@ -57,6 +57,11 @@ rules:
   - apiGroups: [lockwarden.dev]
     resources: [clusterlockpolicies/status, lockpolicies/status]
     verbs: [patch]
+  # Bindings with the policies' own names may be left over from an earlier installation. The check of the confinement reads them.
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingadmissionpolicybindings]
+    resourceNames: [lockwarden-switch, lockwarden-guard]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -592,9 +592,9 @@ webhooks:
         namespace: lockwarden-system
         name: lockwarden
         port: 443
-        path: /validate
+        path: /validate/random-key
       caBundle: ''
-    failurePolicy: Fail
+    failurePolicy: Ignore
     matchPolicy: Equivalent
     objectSelector: {}
     sideEffects: NoneOnDryRun
@@ -611,6 +611,12 @@ webhooks:
         resources:
           - leases
         scope: Namespaced
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+            - lockwarden-system
     matchConditions:
       # Selects only the Lease lockwarden-canary, with which replicas prove that API servers call them.
       - name: the-canary
@@ -630,12 +636,56 @@ webhooks:
             authorizer.serviceAccount('lockwarden-system', 'lockwarden-suspended').group('lockwarden.dev')
               .resource('suspensions').namespace('lockwarden-system').check('use')
           ].exists(d, d.allowed() && d.reason().contains('lockwarden-suspended'))
+  - name: canary-cause.lockwarden.dev
+    clientConfig:
+      service:
+        namespace: lockwarden-system
+        name: lockwarden
+        port: 443
+        path: /validate
+      caBundle: ''
+    failurePolicy: Fail
+    matchPolicy: Equivalent
+    objectSelector: {}
+    sideEffects: NoneOnDryRun
+    timeoutSeconds: 2
+    admissionReviewVersions:
+      - v1
+    rules:
+      - apiGroups:
+          - coordination.k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - leases
+        scope: Namespaced
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
           operator: In
           values:
             - lockwarden-system
+    matchConditions:
+      # Selects only the Lease lockwarden-canary, with which replicas prove that API servers call them.
+      - name: the-canary
+        expression: |-
+          request.?name.orValue('') == 'lockwarden-canary'
+      # Selects only dry runs, so this webhook cannot block a real write.
+      - name: a-dry-run
+        expression: |-
+          request.?dryRun.orValue(false) == true
+      # Selects every dry run, with one exception: while lockwarden is suspended, it skips a dry run whose
+      # holder is lockwarden-canary-probe-unless-suspended. Replicas send such dry runs. If one reaches
+      # the webhook, lockwarden is not suspended.
+      - name: no-probe-while-suspended
+        expression: |-
+          object.?spec.?holderIdentity.orValue('') != 'lockwarden-canary-probe-unless-suspended'
+          || ![
+            authorizer.serviceAccount('lockwarden-system', 'lockwarden-suspended').group('lockwarden.dev')
+              .resource('suspensions').namespace('lockwarden-system').check('use')
+          ].exists(d, d.allowed() && d.reason().contains('lockwarden-suspended'))
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -1,10 +1,19 @@
 /** Asks the API server whether a lock's object exists, for admission requests that cannot rely on the watch cache. */
-import type { LockRef } from '../core/lock.ts';
+import { describeLock, type LockRef } from '../core/lock.ts';
 import type { KubeClient } from './client.ts';
 import { lookupDeadlineMs } from './holder-processes.ts';
 import { lockLocation, lockResources, type LockObject } from './lock-resources.ts';
 import { listWithoutPaging } from './list.ts';
 import { getOrThrow } from './requests.ts';
+
+/** Creates a function that says whether a lock's object exists. Concurrent calls for one lock share a request. */
+export function createExistenceCheck(client: KubeClient): (lock: LockRef) => Promise<boolean> {
+  const inFlight = new Map<string, Promise<boolean>>();
+  return (lock) =>
+    inFlight.getOrInsertComputed(describeLock(lock), (key) =>
+      lockExists(client, lock).finally(() => inFlight.delete(key)),
+    );
+}
 
 /** Whether the lock's object exists. Also false if the request fails or times out. */
 export async function lockExists(client: KubeClient, lock: LockRef): Promise<boolean> {

@@ -20,6 +20,8 @@ interface ObjectReconcilerOptions<T> {
   readonly place: ObjectLocation<T>;
   /** Returns the field paths that differ; empty if no update is needed. */
   readonly drift: (stored: T, desired: T) => readonly string[];
+  /** Adds to the desired state what depends on the object that was just read, which is null if there is none. */
+  readonly complete?: (desired: T, stored: T | null) => T;
   /** The back-off between repairs of an object that somebody else keeps changing. */
   readonly backoff?: BackoffOptions;
 }
@@ -115,11 +117,12 @@ export class ObjectReconciler<T extends KubeObject> {
     isApplied: boolean,
     conditions: ReconcileWriteOptions,
   ): Promise<ReconcileResult> {
-    const { drift } = this.#options;
+    const { drift, complete } = this.#options;
     // INVARIANT: cleared before the read, so that a change during the read causes another.
     this.#mayHaveChanged = false;
     const stored = await this.read(conditions.signal);
-    const wanted = stored === null ? desired : withoutForeignLabels(stored, desired);
+    const whole = complete?.(desired, stored) ?? desired;
+    const wanted = stored === null ? whole : withoutForeignLabels(stored, whole);
     const changed = stored === null ? ['the whole object'] : drift(stored, wanted);
     // A repair undoes somebody else's change: the desired state is the same as before, or an object that was stored is gone.
     const isRepair = isApplied || (stored === null && this.#applied !== null);
@@ -130,7 +133,7 @@ export class ObjectReconciler<T extends KubeObject> {
         return { kind: 'contested', waitMs };
       }
       if (stored === null) {
-        const missing = await this.#create(desired, conditions);
+        const missing = await this.#create(wanted, conditions);
         this.#mayHaveChanged ||= missing !== null;
         if (missing !== null) return missing;
       } else await this.#replace(stored, wanted, conditions);

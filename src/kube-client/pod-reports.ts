@@ -37,12 +37,31 @@ export async function watchPod(
 export const unfinishedPods = 'status.phase!=Succeeded,status.phase!=Failed';
 
 /** Watches the metadata of a namespace's unfinished pods, beginning with the pods in the API server's cache. @throws KubeError */
-export async function watchRunningPods(
+export function watchRunningPods(
   client: KubeClient,
   namespace: string,
   options: RequestOptions,
 ): Promise<PodWatch> {
-  const query = { watch: 'true', resourceVersion: '0', fieldSelector: unfinishedPods };
+  return watchPodMetadata(client, namespace, unfinishedPods, options);
+}
+
+/** Likewise watches the unfinished pods of all namespaces that have this address, and are not on their node's network. @throws KubeError */
+export function watchPodsAt(client: KubeClient, address: string, options: RequestOptions): Promise<PodWatch> {
+  return watchPodMetadata(
+    client,
+    null,
+    `status.podIP=${address},spec.hostNetwork=false,${unfinishedPods}`,
+    options,
+  );
+}
+
+async function watchPodMetadata(
+  client: KubeClient,
+  namespace: string | null,
+  fieldSelector: string,
+  options: RequestOptions,
+): Promise<PodWatch> {
+  const query = { watch: 'true', resourceVersion: '0', fieldSelector };
   const path = collectionPath({ ...pods, namespace });
   const accept = acceptHeaderFor({ metadataOnly: true }, 'watch');
   const stream = await client.stream({ ...options, method: 'GET', path, query, accept });

@@ -22,6 +22,8 @@ import { PolicyWatch } from './policies/policies.ts';
 import { PolicyStatusWriter } from './policies/policy-status.ts';
 import { TestedLocks } from './policies/tested-locks.ts';
 import { webhookCopyOf } from './registration/webhook-copy.ts';
+import { storedCallKeyOf } from './registration/call-key.ts';
+import { CallerAddresses } from './replica/caller-addresses.ts';
 import { CallKey } from './replica/call-key.ts';
 import { ReplicaComponents } from './replica/components.ts';
 import type { ServeConfig } from './replica/config.ts';
@@ -39,7 +41,6 @@ import { ReplicaCertificates } from './replica/replica-certificates.ts';
 import { ReplicaRoster } from './replica/roster.ts';
 import { WebhookWatch } from './replica/webhook-watch.ts';
 import { WebhookWriter } from './replica/webhook-writer.ts';
-import { mayWriteKey } from './replica/without-key.ts';
 import { shutdownDeadline, leaveService } from './shutdown.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
 import { TurnOffWatch } from './turn-off-watch.ts';
@@ -57,6 +58,8 @@ interface ServerOptions<Features> {
 /** LIMIT: Prometheus scrapes the gauges only every fifteen seconds or so. */
 const tickMs = 5_000;
 const webhookListName = 'WebhookConfiguration';
+const missingKeyReason =
+  'the webhook configuration has no key, because a tool or a leader older than 0.10.0 has written it';
 
 /** Adds what the replica knows of the cluster: locks, policies, shared facts and the holders' pods. */
 function addWatches(context: ReplicaDependencies, { add }: ReplicaComponents) {
@@ -128,9 +131,9 @@ function addReports(
   };
 }
 
-/** Adds the watch of the webhook configuration, and the key in it by which the replica recognises the calls of API servers. */
+/** Adds the watch of the webhook configuration, and the key and the addresses by which the replica recognises the calls of API servers. */
 function addCallKey(
-  { client, clock, logger, sleep, failures, nowMs, sync }: ReplicaDependencies,
+  { client, clock, logger, sleep, config, failures, nowMs, sync }: ReplicaDependencies,
   { add }: ReplicaComponents,
   reporter: Pick<DecisionReporter, 'reportMissedKey'>,
 ) {
@@ -139,12 +142,20 @@ function addCallKey(
   sync.addOptional(webhookListName);
   webhookWatch.events.on('change', () => {
     callKey.see(webhookWatch.configuration);
+    const lacksKey = webhookWatch.hasEntries && storedCallKeyOf(webhookWatch.configuration) === null;
+    if (lacksKey)
+      failures.failedForCertain('CallKey', { reason: missingKeyReason, cause: 'Other' }, '', Infinity);
+    else failures.worked('CallKey');
     sync.listed(webhookListName);
   });
   const onGap = reporter.reportMissedKey;
-  const missedKey = new MissedKeyCheck({ failures, nowMs, sleep, callKey, webhookWatch, onGap });
+  const missedKey = new MissedKeyCheck({ nowMs, sleep, callKey, webhookWatch, onGap });
   add('background', missedKey);
-  return { webhookWatch, callKey, catchUp: (path: string) => missedKey.catchUp(path) };
+  const addresses = add(
+    'background',
+    new CallerAddresses({ client, clock, sleep, config, failures, nowMs, onGap }),
+  );
+  return { webhookWatch, callKey, addresses, catchUp: missedKey.catchUp.bind(missedKey) };
 }
 
 /** Adds the webhook's port, the health port, and the first contact with the API server. */
@@ -152,7 +163,7 @@ function addPorts(
   context: ReplicaDependencies,
   { add }: ReplicaComponents,
   platform: Platform,
-  { store, tested, callKey, catchUp }: Watches & Keys,
+  { store, tested, addresses, callKey, catchUp }: Watches & Keys,
   reporter: Pick<DecisionReporter, 'report' | 'reportLate'>,
 ) {
   const { client, clock, logger, sleep, config, metrics, failures, memories } = context;
@@ -166,6 +177,7 @@ function addPorts(
       store,
       reporter,
       tested,
+      addresses,
       callKey,
       catchUp,
       createListener: platform.createWebhookListener,
@@ -228,7 +240,7 @@ function addRegistration(
   context: ReplicaDependencies,
   { lead }: ReplicaComponents,
   { policies, store, webhookWatch, callKey }: Watches & Keys,
-  { certificates, roster }: Peers,
+  { certificates }: Peers,
 ) {
   const { client, clock, logger, sleep, config, metrics, memories, controls, identity } = context;
   const { failures, isStandalone, nowMs, reachability, readiness, serverTime, sync } = context;
@@ -239,10 +251,6 @@ function addRegistration(
   webhookWatch.events.on('change', () => certificates.observe(webhookWatch.configuration));
   let theftSource: CertainTheftSource | undefined;
   const certainThefts = () => theftSource?.() ?? null;
-  const keyToWrite = (): string | null => {
-    const listed = [...roster.living(), ...roster.unheard()];
-    return mayWriteKey(listed, webhookWatch.configuration) ? callKey.toWrite() : null;
-  };
   const webhookWriter = new WebhookWriter({
     ...common,
     metrics,
@@ -257,7 +265,7 @@ function addRegistration(
     callKey,
     certificates,
     heartbeat,
-    desired: new DesiredWebhook({ clock, config, identity, store, certainThefts, callKey: keyToWrite }),
+    desired: new DesiredWebhook({ clock, config, identity, store, certainThefts }),
   });
   const failClosedFor: Replica['failClosedFor'] = (source) => void (theftSource ??= source);
   return { heartbeat, webhookWatch, webhookWriter: lead(webhookWriter), failClosedFor };
@@ -310,7 +318,7 @@ function addService(
 function addChecks(
   context: ReplicaDependencies,
   { add }: ReplicaComponents,
-  { events, policies }: Watches,
+  { events, policies, addresses }: Watches & Keys,
   { leadership }: Peers,
   { heartbeat, webhookWatch, webhookWriter }: Registration,
 ): Pick<Replica, 'canary' | 'describePolicies'> {
@@ -330,6 +338,7 @@ function addChecks(
     sync,
     webhookWriter,
     heartbeat,
+    probeMark: addresses.probeMark,
   });
   const statuses = new PolicyStatusWriter({ ...common, failures, nowMs, policies, leadership });
   const refreshStatuses = (): void => void statuses.refresh();
@@ -396,7 +405,7 @@ export class Server<Features = unknown> {
     const registration = addRegistration(context, components, watchesAndKey, peers);
     addWebhookCopy(context, components, watchesAndKey, peers);
     const service = addService(context, components, peers, registration, webhook);
-    const checks = addChecks(context, components, watches, peers, registration);
+    const checks = addChecks(context, components, watchesAndKey, peers, registration);
     const { add, lead } = components;
     const parts = { ...watches, ...reports, ...peers, ...registration, ...service, ...checks };
     const onShown: Replica['onShown'] = (listener) => context.memories.onShown(listener);

@@ -10,10 +10,8 @@ import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { getOrThrow, remove } from '../../src/kube-client/requests.ts';
 import { apiVersion } from '../../src/policy/api.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
-import {
-  storedCallKeyOf,
-  webhookConfigurationPlace,
-} from '../../src/webhook/registration/webhook-configuration.ts';
+import { storedCallKeyOf } from '../../src/webhook/registration/call-key.ts';
+import { webhookConfigurationPlace } from '../../src/webhook/registration/webhook-configuration.ts';
 import { leaseReviewBody } from '../support/admission-review.ts';
 import { Installation, patience } from './support/installation.ts';
 import { Applier } from './support/manifests.ts';

@@ -5,10 +5,8 @@ import { parse, stringify } from 'yaml';
 
 import { get, getOrThrow, remove } from '../../src/kube-client/requests.ts';
 import { configMaps } from '../../src/kube-client/resources.ts';
-import {
-  storedCallKeyOf,
-  webhookConfigurationPlace,
-} from '../../src/webhook/registration/webhook-configuration.ts';
+import { storedCallKeyOf } from '../../src/webhook/registration/call-key.ts';
+import { webhookConfigurationPlace } from '../../src/webhook/registration/webhook-configuration.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { read } from '../project/style/tree.ts';
 import { Installation, patience } from './support/installation.ts';

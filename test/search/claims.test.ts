@@ -59,7 +59,7 @@ it('a lock is called protected if and only if no three writes give it a second h
     [{ ...firstDay, login: 'kubeconfig', isCreatedEmpty: true }],
     [{ ...firstDay, countsTransitions: false }],
   ];
-  await fc.assert(fc.asyncProperty(anyHolder, isClaimTrue), { seed, examples, numRuns: cases(40, 600) });
+  await fc.assert(fc.property(anyHolder, isClaimTrue), { seed, examples, numRuns: cases(40, 600) });
 });
 
 const byHand: Holder = { ...usual, identity: 'node', login: 'kubectl', hasRenewed: false, durationS: 600 };

@@ -1,9 +1,10 @@
 /** Only the calls of API servers count, and a replica that cannot recognise them says so. */
 import { expect, test } from 'vitest';
+import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { notedGaps } from '../../src/features/summary/notes.ts';
 import { parseSummary } from '../../src/features/summary/summary.ts';
 import { keyMissedLogMessage, writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
-import { storedCallKeyOf } from '../../src/webhook/registration/webhook-configuration.ts';
+import { storedCallKeyOf } from '../../src/webhook/registration/call-key.ts';
 import { summaryConfigMapName } from '../../src/webhook/replica/names.ts';
 import { readReplicaReports, replicasConfigMapName } from '../../src/webhook/replica/presence.ts';
 import type { Replica } from './replica.ts';
@@ -15,6 +16,11 @@ const configurationOf = ({ cluster }: Scenario) =>
   cluster.api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden');
 const keyOf = (scenario: Scenario) => storedCallKeyOf(configurationOf(scenario));
 const isOfConfiguration = ({ path }: { path: string }) => path.includes('validatingwebhookconfigurations');
+
+function withoutIdentity(object: JsonObject): JsonObject {
+  const { uid: _, resourceVersion: __, ...metadata } = objectAt(object, 'metadata');
+  return { ...object, metadata };
+}
 
 function failingTasks(scenario: Scenario): readonly string[] {
   const reports = readReplicaReports(scenario.own('ConfigMap', replicasConfigMapName));
@@ -74,6 +80,29 @@ test('the key outlasts its leader, and entries that were erased', () =>
     expect(keyOf(scenario)).toBe(key);
   }));
 
+test.for([
+  ['an empty one', (scenario: Scenario) => scenario.cluster.applyManifests()],
+  [
+    'a copy of the old one',
+    (scenario: Scenario, old: JsonObject) => scenario.cluster.api.store(withoutIdentity(old)),
+  ],
+] as const)('a leader whose watch hangs writes a new key into a new object, which is %s', ([, create]) =>
+  play(async (scenario) => {
+    const { cluster, leader } = scenario;
+    const former = keyOf(scenario);
+    const old = configurationOf(scenario)!;
+    for (const watch of cluster.network.watches)
+      if (watch.process === leader.process && isOfConfiguration(watch)) watch.hold(120_000);
+    cluster.api.etcd.delete(old);
+    create(scenario, old);
+    await scenario.addWorkload({ policy: { failurePolicy: 'Fail' } });
+    await scenario.within(30_000, 'the entries change', () =>
+      JSON.stringify(configurationOf(scenario)).includes('fail.leases'),
+    );
+    expect([null, former]).not.toContain(keyOf(scenario));
+  }),
+);
+
 test('a replica whose watch has missed a new key reads it, and records the first theft', () =>
   play(async (scenario) => {
     const workload = await scenario.addWorkload();
@@ -87,7 +116,7 @@ test('a replica whose watch has missed a new key reads it, and records the first
 test('one that cannot read it still rejects, but reports a failure until it can, and a gap', () =>
   play(async (scenario) => {
     const { network, trace } = scenario.cluster;
-    // The theft has no record, and its gap is reported only once the read has timed out.
+    // The theft has no record, and its gap is reported only once a read has shown the new key.
     trace.waived = [
       ...trace.waived,
       'each rejection and each change of holder is in the log',
@@ -102,11 +131,11 @@ test('one that cannot read it still rejects, but reports a failure until it can,
     expect(await steal(scenario.cluster, workload, 'takes the lock')).toBe(false);
     await scenario.wait(30_000);
     expect(failingTasks(scenario)).toEqual(['CallKey']);
-    expect(gapCauses(scenario)).toContain('KeyMissed');
-    expect(scenario.logged(keyMissedLogMessage)).not.toEqual([]);
 
     network.onSend = onSend;
     await scenario.within(15_000, 'the failure ends', () => failingTasks(scenario).length === 0);
+    await scenario.within(30_000, 'the gap is saved', () => gapCauses(scenario).includes('KeyMissed'));
+    expect(scenario.logged(keyMissedLogMessage)).not.toEqual([]);
     expect(await steal(scenario.cluster, workload, 'takes the lock')).toBe(false);
     await scenario.wait(1_000);
     expect(scenario.logged(writeRejectedLogMessage)).toHaveLength(1);

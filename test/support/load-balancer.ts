@@ -46,6 +46,15 @@ export class LoadBalancer {
     for (const [caller, port] of this.#callers) if (port !== spared) caller.destroy();
   }
 
+  /** Makes the open connections drop what their callers send, as a lost node does. New connections still work. */
+  silence(): void {
+    for (const caller of this.#callers.keys())
+      caller
+        .unpipe()
+        .once('end', () => caller.destroy())
+        .resume();
+  }
+
   async close(): Promise<void> {
     this.hangUp();
     await new Promise((resolve) => this.#server.close(resolve));

@@ -7,6 +7,14 @@ const isSuspended =
 const nothing =
   'Does nothing, because an annotation whose value is null is left out. The API server accepts no policy without a validation or an annotation, and the manifests install this one without validations, which the leader then adds.';
 
+const canary = {
+  'the-canary':
+    'Selects only the Lease lockwarden-canary, with which replicas prove that API servers call them.',
+  'a-dry-run': 'Selects only dry runs, so this webhook cannot block a real write.',
+  'no-probe-while-suspended':
+    'Selects every dry run, with one exception: while lockwarden is suspended, it skips a dry run whose holder is lockwarden-canary-probe-unless-suspended. Replicas send such dry runs. If one reaches the webhook, lockwarden is not suspended.',
+};
+
 export const sentences: Sentences = {
   'leases.lockwarden.dev': {
     'not-a-plain-renewal': `Selects every write of a Lease, apart from two kinds. Each has its own \`!(...)\` below.
@@ -27,13 +35,8 @@ export const sentences: Sentences = {
 - A plain renewal. In the annotation it only moves the renew time forward, to at most a minute past its stamp, and it adds no other stamp.
 - An update that leaves the annotation and its stamps as they are.`,
   },
-  'canary.lockwarden.dev': {
-    'the-canary':
-      'Selects only the Lease lockwarden-canary, with which replicas prove that API servers call them.',
-    'a-dry-run': 'Selects only dry runs, so this webhook cannot block a real write.',
-    'no-probe-while-suspended':
-      'Selects every dry run, with one exception: while lockwarden is suspended, it skips a dry run whose holder is lockwarden-canary-probe-unless-suspended. Replicas send such dry runs. If one reaches the webhook, lockwarden is not suspended.',
-  },
+  'canary.lockwarden.dev': canary,
+  'canary-cause.lockwarden.dev': canary,
   'lockwarden-switch': {
     nothing,
     'may-be-refused': `Selects the writes that a validation might reject, and none if the heartbeat (\`params\`) is missing. In lockwarden's namespace, that is only the dry run that asks for the heartbeat. Elsewhere, it is an update of a held Lease that is no plain renewal, and does one of these:

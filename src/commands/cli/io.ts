@@ -2,6 +2,7 @@
 import { addAbortSignal } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isatty } from 'node:tty';
+import { withoutCallKey } from '../../core/names/call-path.ts';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import type { TextOutputStream } from '../../text/print/terminal.ts';
 import { listenForShutdown } from './signals.ts';
@@ -21,14 +22,26 @@ export interface CommandIo {
 
 export function processIo(): CommandIo {
   return {
-    stdout: process.stdout,
-    stderr: process.stderr,
+    stdout: withoutKeys(process.stdout),
+    stderr: withoutKeys(process.stderr),
     stdin: (signal) => (signal === undefined ? process.stdin : readStdin(signal)),
     stdinIsTerminal: isatty(0),
     env: process.env,
     clock: systemClock(),
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
     interrupted: () => listenForShutdown().first,
+  };
+}
+
+/** Keeps the webhook's key out of every format. The logs that commands read and quote may contain it. */
+function withoutKeys(stream: typeof process.stdout | typeof process.stderr): TextOutputStream {
+  return {
+    fd: stream.fd,
+    isTTY: stream.isTTY,
+    get columns() {
+      return stream.columns;
+    },
+    write: (text) => stream.write(withoutCallKey(text)),
   };
 }
 

@@ -7,7 +7,6 @@
 import { asStringList, listAt, parseJson, textAt } from '../../core/locks/json.ts';
 import { installRecordKey, isBindingOf } from '../../inspect/cluster/snapshot/declared-components.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
-import { nameOfComponent } from './components.ts';
 import type { Source } from './source.ts';
 import { withAnnotations } from '../../kube-client/annotations.ts';
 
@@ -29,19 +28,11 @@ export function parsedAnnotationOf(object: unknown, key: string): unknown {
   return parseJson(textAt(object, 'metadata', 'annotations', key));
 }
 
-/**
- * Adds the record to lockwarden's ClusterRoleBinding among the objects. It repeats the components, because the `install` of 0.9.0 would
- * otherwise remove them all when somebody goes back.
- */
-export function withRecord(
-  objects: readonly KubeObject[],
-  record: InstallRecord,
-  components: readonly string[],
-): readonly KubeObject[] {
-  const stored = { ...record, components: components.map(nameOfComponent) };
+/** Adds the record to lockwarden's ClusterRoleBinding among the objects. */
+export function withRecord(objects: readonly KubeObject[], record: InstallRecord): readonly KubeObject[] {
   return objects.map((each) =>
     each.kind === 'ClusterRoleBinding' && each.metadata?.name === 'lockwarden'
-      ? annotated(each, installRecordKey, stored)
+      ? annotated(each, installRecordKey, record)
       : each,
   );
 }

@@ -2,6 +2,7 @@
 import { styleText } from 'node:util';
 
 export interface TextOutputStream {
+  readonly fd?: number;
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;
   write(text: string): unknown;

@@ -1,10 +1,12 @@
 /** Makes untrusted text safe for logs, terminals, CI and HTTP headers. */
+import { withoutCallKey } from '../../core/names/call-path.ts';
 
 /**
- * Escapes controls, bidirectional marks and lone surrogates as `\u{hex}`, and cuts the text with an ellipsis. Applying it twice changes
- * nothing more.
+ * Escapes controls, bidirectional marks and lone surrogates as `\u{hex}`, removes the webhook's key, and cuts the text with an ellipsis.
+ * Applying it twice changes nothing more.
  */
-export function printable(text: string, maxLength = Infinity): string {
+export function printable(given: string, maxLength = Infinity): string {
+  const text = withoutCallKey(given);
   // Cut first, so that an attacker cannot have a megabyte of control characters escaped only to be dropped.
   const shown = escape(text.length > maxLength ? text.slice(0, maxLength + 2) : text);
   return text.length <= maxLength && shown.length <= maxLength

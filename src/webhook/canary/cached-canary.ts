@@ -2,7 +2,7 @@
 import { KubeError } from '../../kube-client/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
-import { canaryIdentities } from '../../core/names/canary.ts';
+import { canaryIdentities, probeMarkAnnotation } from '../../core/names/canary.ts';
 import type { CanaryTakeoverResult, CanaryLeaseClient, CanaryReading } from './canary-lease.ts';
 import type { CanaryCheckFailure } from './canary-outcome.ts';
 import type { CanaryAttempt } from './probe-connection.ts';
@@ -10,6 +10,8 @@ import type { CanaryAttempt } from './probe-connection.ts';
 interface Options {
   readonly config: { readonly canaryFailsOpen: boolean };
   readonly clock: MonotonicClock;
+  /** The secret by which this replica recognises its own probes. */
+  readonly probeMark?: string;
   readonly webhookWriter?: { readonly isWithdrawn: boolean };
 }
 
@@ -56,7 +58,7 @@ export class CachedCanaryLease {
     const { clock } = this.#options;
     const reading = this.#fromCache() ?? this.#cache(await lease.ensureLive(signal));
     const thief = asksSuspension ? canaryIdentities.unlessSuspended : canaryIdentities.routine;
-    const attempted = await lease.trySteal(reading, thief, signal);
+    const attempted = await lease.trySteal(this.#marked(reading), thief, signal);
     const { outcome } = attempted;
     if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
     if (outcome.cause === 'allowed') {
@@ -88,6 +90,14 @@ export class CachedCanaryLease {
     const isWithdrawn = webhookWriter?.isWithdrawn === true;
     const failure = config.canaryFailsOpen || isWithdrawn ? await lease.withCause(allowed, signal) : allowed;
     return isWithdrawn && failure.cause === 'allowed' ? { ...allowed, cause: 'withdrawn' } : failure;
+  }
+
+  #marked({ lease, serverMs }: CanaryReading): CanaryReading {
+    const annotations = {
+      ...lease.metadata?.annotations,
+      [probeMarkAnnotation]: this.#options.probeMark ?? '',
+    };
+    return { lease: { ...lease, metadata: { ...lease.metadata, annotations } }, serverMs };
   }
 
   #cache(reading: CanaryReading): CanaryReading {

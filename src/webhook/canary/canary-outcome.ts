@@ -80,7 +80,10 @@ const causeEntry = asPattern(causeWebhookName);
  * The canary's two webhooks. The patterns match only the first quoted name in a message, because later ones may be part of arbitrary text
  * from another webhook or policy.
  */
-const rejectedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied the request: `, 'u');
+const rejectedByCanary = new RegExp(
+  `^[^"]*admission webhook "(?:${entry}|${causeEntry})" denied the request: `,
+  'u',
+);
 const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "(?:${entry}|${causeEntry})": `, 'u');
 const expectedRule = '[lockwarden U15 PrematureTakeover, ';
 

@@ -55,6 +55,8 @@ interface Options extends PickDependencies<
   | 'sync',
   'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
 > {
+  /** The secret by which this replica recognises its own probes. */
+  readonly probeMark?: string;
   readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'isWithdrawn'>;
   readonly heartbeat: Pick<
     HeartbeatRenewer,

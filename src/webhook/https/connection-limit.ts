@@ -1,16 +1,18 @@
-import type { Server, ServerResponse } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 interface Connection {
   readonly socket: Socket;
   answering: number;
+  /** Its latest request, while that is being answered. */
+  request: IncomingMessage | null;
   /** The number of its latest response, counted over all connections; 0 if there was none. */
   latestAnswer: number;
 }
 
 /**
  * Limits a server to `max` connections. At the limit, a new connection evicts an idle one, so that nobody can block others by holding
- * connections open: first those that never got a response, then the longest idle. Below the limit none is closed, because an API server may
+ * connections open: first those that never got a response, then the longest idle. A request whose body has yet to arrive counts as idle. Below the limit none is closed, because an API server may
  * be sending a request on it, and would not retry.
  */
 export function limitConnections(server: Pick<Server, 'on'>, max: number, onClosed?: () => void): void {
@@ -18,10 +20,10 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
   let answers = 0;
   server.on('connection', (socket: Socket) => {
     const peer = peerOf(socket);
-    const connection = { socket, answering: 0, latestAnswer: 0 };
+    const connection: Connection = { socket, answering: 0, request: null, latestAnswer: 0 };
     if (open.size >= max) {
       const [longestIdle] = [...open.values()]
-        .filter(({ answering }) => answering === 0)
+        .filter(({ answering, request }) => answering === 0 || request?.complete === false)
         .sort((a, b) => a.latestAnswer - b.latestAnswer);
       const { socket: closed } = longestIdle ?? connection;
       open.delete(peerOf(closed));
@@ -34,12 +36,14 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
       if (open.get(peer) === connection) open.delete(peer);
     });
   });
-  server.on('request', ({ socket }: { readonly socket: Socket }, response: ServerResponse) => {
-    const connection = open.get(peerOf(socket));
+  server.on('request', (request: IncomingMessage, response: ServerResponse) => {
+    const connection = open.get(peerOf(request.socket));
     if (connection === undefined) return;
     connection.answering += 1;
+    connection.request = request;
     response.once('close', () => {
       connection.answering -= 1;
+      if (connection.request === request) connection.request = null;
       answers += 1;
       connection.latestAnswer = answers;
     });

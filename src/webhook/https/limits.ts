@@ -4,17 +4,22 @@ import { reviewBytesMax } from '../judge/bounds.ts';
 
 export type RequestLimits = Readonly<typeof requestLimits>;
 
+const mebibyte = 1024 * 1024;
+
 export const requestLimits = {
   bodyBytesMax: reviewBytesMax,
   // LIMIT: an API server sends a review in one go, and waits only two seconds for the whole call. So a slower body is a fault or an attack.
   bodyTimeoutMs: 5_000,
-  // LIMIT: a decision may wait up to 800 ms in all for other replicas and for a pod lookup.
+  // LIMIT: the deadline of a call, from its headers on. It may wait up to 800 ms in all for its key, for other replicas and for a pod.
   judgeTimeoutMs: 1_000,
   // LIMIT: the timeout in the webhook configuration. A later answer may find its caller gone.
   callerTimeoutMs: 2_000,
-  // LIMIT: for all bodies that are being read or checked: three of the largest reviews, or four thousand typical ones. Further requests get
-  // 503 at once.
-  bytesInFlightMax: 64 * 1024 * 1024,
+  // LIMIT: for the bodies that are being read or checked: four thousand typical reviews, and three of the largest. Further requests get 503
+  // at once.
+  apiServerBodies: { smallBytesMax: 64 * mebibyte, largeBytesMax: 64 * mebibyte },
+  // LIMIT: a small body for each connection, so that unfinished calls cannot keep out those that API servers send without the key. And one
+  // of the largest reviews.
+  strangerBodies: { smallBytesMax: 64 * mebibyte, largeBytesMax: 24 * mebibyte },
   // How long the rest of a rejected body is discarded, so that the caller gets the error and not a connection reset.
   lingerMs: 1_000,
 };

@@ -15,7 +15,7 @@ import {
   asUnchecked,
   type Unchecked,
 } from '../../core/locks/json.ts';
-import type { LockAdmissionRequest } from '../../core/locks/write.ts';
+import { requestedNameOf, type LockAdmissionRequest } from '../../core/locks/write.ts';
 import { exceedsJsonValues, reviewBytesMax, reviewValuesMax, uncountedBytesMax } from './bounds.ts';
 
 /** An API group and its version. The core group is the empty string. */
@@ -87,7 +87,8 @@ export function findRequestHead(body: Buffer): AdmissionRequest | null {
   const start = body.toString('utf8', 0, uncountedBytesMax);
   const end = start.search(/,"object":[{n]/);
   const { request } = asUnchecked<SentReview>(end === -1 ? null : parseJson(`${start.slice(0, end)}}}`));
-  return isObject(request) ? readRequest(asUnchecked<SentRequest>(request)) : null;
+  const head = isObject(request) ? readRequest(asUnchecked<SentRequest>(request)) : null;
+  return head !== null && hasPossibleNames(head) ? head : null;
 }
 
 /** Reads a request, taking missing and mistyped fields as empty. The result is valid only if `faultOf` finds nothing. */
@@ -128,6 +129,13 @@ const requiredObjects = new Map<string, readonly ('object' | 'oldObject')[]>([
   ['CONNECT', []],
 ]);
 
+/** LIMIT: the API server validates an object before it calls validating webhooks, so no real name is longer than a DNS subdomain. */
+const nameLengthMax = 253;
+
+function hasPossibleNames(request: AdmissionRequest): boolean {
+  return Math.max(requestedNameOf(request).length, request.namespace.length) <= nameLengthMax;
+}
+
 function faultOf(review: Unchecked<SentReview>, request: AdmissionRequest): string | null {
   if (review.apiVersion !== 'admission.k8s.io/v1' || review.kind !== 'AdmissionReview')
     return 'the body is not an AdmissionReview of admission.k8s.io/v1';
@@ -137,6 +145,7 @@ function faultOf(review: Unchecked<SentReview>, request: AdmissionRequest): stri
   if (required === undefined) return 'the operation is not one of CREATE, UPDATE, DELETE, CONNECT';
   const missing = required.find((key) => !isObject(request[key]));
   if (missing !== undefined) return `the ${request.operation} carries no ${missing}`;
+  if (!hasPossibleNames(request)) return 'the name or the namespace is longer than Kubernetes allows';
   if (request.kind.kind === '' || request.kind.version === '') return 'the kind is missing';
   return request.resource.resource === '' ? 'the resource is missing' : null;
 }

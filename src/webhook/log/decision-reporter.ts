@@ -112,11 +112,13 @@ export class DecisionReporter {
     this.#late = { fromMs: Math.floor(Math.min(fromMs, sentMs)), count: count + 1 };
   }
 
-  reportMissedKey(period: { readonly fromMs: number; readonly toMs: number }): void {
+  /** Reports that calls have left no record. With `pod`, they had the key, but came from that team's pod. */
+  reportMissedKey(period: { readonly fromMs: number; readonly toMs: number }, pod?: string): void {
     const { log, listeners } = this.#options;
     const since = new Date(period.fromMs).toISOString();
     const until = new Date(period.toMs).toISOString();
-    log.warn({ since, until }, keyMissedLogMessage);
+    const detail = `pod ${pod} has called the webhook with its secret key, and is not believed`;
+    log.warn({ since, until, ...(pod !== undefined && { detail, pod }) }, keyMissedLogMessage);
     for (const each of listeners) each.missedKey?.(period);
   }
 

@@ -6,6 +6,7 @@ import { pino, stdTimeFunctions, type Logger } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 import type { LogLevel } from './log-level.ts';
 import { holderChangedLogMessage } from './record.ts';
+import { withoutCallKey } from '../../core/names/call-path.ts';
 import { LogSink } from './sink.ts';
 
 /** A logger with one method for each level. Each method takes the fields first, and then a constant message. */
@@ -97,7 +98,7 @@ function withoutSecretFields(line: string): string {
  * closing quote of a JSON string or half of an escape sequence, so the line stays valid.
  */
 function withoutSecrets(line: string): string {
-  return line
+  return withoutCallKey(line)
     .replace(/(?<!\\u[\da-f]{3})eyJ[\w.-]*/g, (word) => (containsToken(word) ? '[secret]' : word))
     .replace(/\b(Bearer) [^\s"\\]+/gi, '$1 [secret]')
     .replace(

@@ -1,6 +1,7 @@
 /** Finds the fields in which an object that lockwarden owns differs from its desired state. */
 import type { KubeObject, WebhookConfiguration } from '../../kube-client/objects.ts';
 import { isObject } from '../../core/locks/json.ts';
+import { keyOwnerLabel } from './call-key.ts';
 
 /** LIMIT: more paths would overload a log line, and mean that nearly all differ. */
 const pathsMax = 20;
@@ -16,7 +17,9 @@ export function webhookDrift(
   desired: WebhookConfiguration,
 ): readonly string[] {
   const paths = differences(actual?.webhooks ?? [], desired.webhooks ?? [], 'webhooks');
-  return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
+  // The key's label is worth no write of its own. A new object lacks it, because its UID was not known yet.
+  const labels = labelDrift(actual, desired).filter((path) => !path.includes(keyOwnerLabel));
+  return [...labels, ...paths].slice(0, pathsMax);
 }
 
 type WithSpec = KubeObject & { readonly spec?: object };

@@ -25,8 +25,8 @@ export function webhookTlsServerName({ webhookUrl, namespace }: Config): string 
 }
 
 /**
- * The host names for the certificates that lockwarden issues. A replica of version 0.9.0, which may run during a rollout or a rollback,
- * serves no certificate that lacks the name with `.cluster.local`.
+ * The host names for the certificates that lockwarden issues. A replica of 0.10.0, which may run during a rollout or a rollback, serves no
+ * certificate that lacks the name with `.cluster.local`.
  */
 export function certificateHostnames(config: Config): readonly string[] {
   const host = webhookTlsServerName(config);

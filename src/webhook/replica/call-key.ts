@@ -5,62 +5,55 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { callKeyBytes, callKeyIn } from '../../core/names/call-path.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
-import { storedCallKeyOf } from '../registration/webhook-configuration.ts';
-import { isWrittenWithoutKey } from './without-key.ts';
+import type { Caller } from '../judge/call.ts';
+import { isKeyOfAnotherObject, storedCallKeyOf } from '../registration/call-key.ts';
+import { canaryWebhookName } from '../registration/webhook-configuration.ts';
 
 export class CallKey {
   /** The key that was last seen in the configuration. It outlasts a tool that erases the entries, but not the object itself. */
   #stored: string | null = null;
-  /** The key that this replica writes as leader. It ignores the watch, or a late event would make it write an older key again. */
-  #written: string | null = null;
-  #configurationUid: string | undefined;
-  #believesEverybody = false;
+  /** The last configuration that had that key. */
+  #source: WebhookConfiguration | null = null;
 
   /** The key in the configuration, as far as this replica knows. */
   get stored(): string | null {
     return this.#stored;
   }
 
-  /** Takes the key from the stored configuration. A new object gets a new key, which is how an administrator replaces a leaked one. */
+  /** Whether the canary's entry lacks the key that the other entries have, as while a replica of 0.10.0 leads. */
+  get isCanaryWithoutKey(): boolean {
+    const canary = this.#source?.webhooks?.filter(({ name }) => name === canaryWebhookName) ?? [];
+    return canary.length > 0 && storedCallKeyOf({ webhooks: canary }) === null;
+  }
+
+  /** Takes the key from the stored configuration. */
   see(configuration: WebhookConfiguration | null): void {
-    const uid = configuration?.metadata?.uid;
-    const isOtherObject = this.#configurationUid !== undefined && uid !== this.#configurationUid;
-    if (isOtherObject) {
-      this.#stored = null;
-      this.#written = null;
-    }
-    this.#configurationUid = uid;
-    this.#stored = storedCallKeyOf(configuration) ?? this.#stored;
-    this.#believesEverybody = isWrittenWithoutKey(configuration);
+    const key = storedCallKeyOf(configuration);
+    if (key === null && this.#isSource(configuration)) return;
+    this.#stored = key;
+    this.#source = key === null ? null : configuration;
   }
 
-  /** Makes a new leader keep the key that is stored. */
-  termBegan(): void {
-    this.#written = null;
+  /**
+   * The key to write into this object, which the leader has just read. A new object gets a new key, even if it is a copy of the old one.
+   * That is how an administrator replaces a leaked key.
+   */
+  toWriteInto(configuration: WebhookConfiguration | null): string {
+    const source =
+      storedCallKeyOf(configuration) === null && this.#isSource(configuration) ? this.#source : configuration;
+    const kept = isKeyOfAnotherObject(source) ? null : storedCallKeyOf(source);
+    return kept ?? randomBytes(callKeyBytes).toString('hex');
   }
 
-  toWrite(): string {
-    this.#written ??= this.#stored ?? randomBytes(callKeyBytes).toString('hex');
-    return this.#written;
-  }
-
-  /** Whether a call to this path is taken for that of an API server. */
-  isFromApiServer(path: string): boolean {
-    return this.#believesEverybody || this.#isKnown(callKeyIn(path));
-  }
-
-  /** Whether the path has a key that this replica does not know. Either the caller has made it up, or the replica has missed it. */
-  isUnknownIn(path: string): boolean {
+  /** Which key the path has. The comparison takes constant time, so that the time of an answer says nothing of the key. */
+  kindIn(path: string): Caller['key'] {
     const given = callKeyIn(path);
-    return given !== null && !this.#isKnown(given);
+    if (given === null) return 'none';
+    const isRight = this.#stored !== null && timingSafeEqual(Buffer.from(given), Buffer.from(this.#stored));
+    return isRight ? 'right' : 'unknown';
   }
 
-  #isKnown(given: string | null): boolean {
-    return isSameKey(given, this.#stored) || isSameKey(given, this.#written);
+  #isSource(configuration: WebhookConfiguration | null): boolean {
+    return configuration !== null && configuration.metadata?.uid === this.#source?.metadata?.uid;
   }
-}
-
-/** Compares in constant time, so that the time of an answer says nothing of the key. */
-function isSameKey(given: string | null, known: string | null): boolean {
-  return given !== null && known !== null && timingSafeEqual(Buffer.from(given), Buffer.from(known));
 }

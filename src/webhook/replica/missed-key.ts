@@ -6,20 +6,15 @@
 import { Loop } from '../../runtime/loop.ts';
 import type { CallKey } from './call-key.ts';
 import type { PickDependencies } from './context.ts';
-import { messageOf } from '../../runtime/errors.ts';
 import type { WebhookWatch } from './webhook-watch.ts';
 
-/** LIMIT: how long a call waits for the read. The rest of its second is for the decision. */
-const waitMs = 300;
 /** LIMIT: anybody can make up a key, so reads are this far apart. */
 const readGapMs = 1_000;
 const readTimeoutMs = 2_000;
 const backoff = { baseMs: readGapMs, capMs: 5_000 };
-/** LIMIT: the report of a failed read holds until the next read has ended. */
-const failureLastsMs = 10_000;
 
-interface Options extends PickDependencies<'failures' | 'nowMs' | 'sleep'> {
-  readonly callKey: Pick<CallKey, 'stored' | 'isUnknownIn'>;
+interface Options extends PickDependencies<'nowMs' | 'sleep'> {
+  readonly callKey: Pick<CallKey, 'stored' | 'kindIn'>;
   readonly webhookWatch: Pick<WebhookWatch, 'poll'>;
   /** Hears of a period in which calls of API servers may have left no record. */
   readonly onGap: (period: { readonly fromMs: number; readonly toMs: number }) => void;
@@ -35,15 +30,16 @@ export class MissedKeyCheck extends Loop {
   constructor(options: Options) {
     super({
       check: (signal) => this.#check(signal),
-      onError: (error) => this.#failed(error),
+      // A failed read is no sign of a missed key, because anybody can make one up. The doubt remains until a read has worked.
+      onError: () => undefined,
       backoff,
       sleep: options.sleep,
     });
     this.#options = options;
   }
 
-  /** Waits briefly for a read that shows whether the key in this path is the stored one. */
-  async catchUp(path: string): Promise<void> {
+  /** Waits up to `waitMs` for a read that shows whether the key in this path is the stored one. */
+  async catchUp(path: string, waitMs: number): Promise<void> {
     const { callKey, nowMs, sleep } = this.#options;
     const sinceMs = Math.floor(nowMs());
     this.#nextRead ??= Promise.withResolvers();
@@ -52,7 +48,7 @@ export class MissedKeyCheck extends Loop {
     const waiting = new AbortController();
     const outcome = await Promise.race([read, sleep(waitMs, waiting.signal)]);
     waiting.abort();
-    if (outcome === 'read' || !callKey.isUnknownIn(path)) return;
+    if (outcome === 'read' || callKey.kindIn(path) !== 'unknown') return;
     this.#doubt ??= { sinceMs, key: callKey.stored };
     this.wake();
   }
@@ -71,19 +67,10 @@ export class MissedKeyCheck extends Loop {
 
   /** Reports a gap if the key has changed since the doubt began. Otherwise the callers have made up theirs. */
   #settleDoubt(): void {
-    const { callKey, failures, nowMs, onGap } = this.#options;
+    const { callKey, nowMs, onGap } = this.#options;
     const doubt = this.#doubt;
     this.#doubt = null;
-    failures.worked('CallKey');
     if (doubt !== null && doubt.key !== callKey.stored)
       onGap({ fromMs: doubt.sinceMs, toMs: Math.ceil(nowMs()) });
-  }
-
-  #failed(error: unknown): void {
-    const { failures, nowMs, onGap } = this.#options;
-    if (this.#doubt === null) return;
-    const reason = `a call had a key that it does not know, and it cannot read the webhook configuration: ${messageOf(error)}`;
-    failures.failedForCertain('CallKey', { reason, cause: 'Other' }, '', failureLastsMs);
-    onGap({ fromMs: this.#doubt.sinceMs, toMs: Math.ceil(nowMs()) + failureLastsMs });
   }
 }

@@ -54,8 +54,6 @@ const lineSchema = z.object({
     .object({ run: text, toMs: z.int().min(0) })
     .optional()
     .catch(undefined),
-  /** Set if the replica answers a path with a key (`without-key.ts`). */
-  takesKey: z.literal(true).optional().catch(undefined),
   /** The resource version of the webhook configuration that the replica sees, or null if there is none. Absent if that is not known. */
   webhookVersion: text.nullable().optional().catch(undefined),
   /** Set if the replica is shutting down, and only answers the requests that still reach it. */

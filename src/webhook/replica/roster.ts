@@ -125,9 +125,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   living(): readonly ReplicaReport[] {
     if (!this.options.isStandalone)
       return livingReplicas(this.#replicas, livenessTimeMs(this.#reportTimes, this.#nowMs));
-    return this.#state === null
-      ? []
-      : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs, takesKey: true }];
+    return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
   /** The failing tasks of all living replicas. */
@@ -208,6 +206,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
       ...state,
       brought: describeExternal(certificates),
       flags: { enforcement, leasesOnly },
+      // During a rollout, a leader of 0.10.0 would otherwise remove the key from the webhook configuration.
       takesKey: true,
       webhookVersion: this.#webhookVersion,
       saidAtMs,

@@ -2,6 +2,7 @@
 import { defaultRequestTimeoutMs } from '../../kube-client/client.ts';
 import type { ObjectReconciler } from '../../kube-client/object-reconciler.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
+import { storedCallKeyOf, withCallKey } from '../registration/call-key.ts';
 import { webhookDrift } from '../registration/webhook-drift.ts';
 
 /**
@@ -20,8 +21,9 @@ export async function removeWebhook(
   if (ours.length === 0) return false;
   const found = { isOurs: false };
   const isCreatedHere = (stored: WebhookConfiguration): boolean => {
+    const key = storedCallKeyOf(stored) ?? '';
     found.isOurs = ours.some((each) =>
-      webhookDrift(stored, each).every((path) => !path.includes('.clientConfig')),
+      webhookDrift(stored, withCallKey(each, key)).every((path) => !path.includes('.clientConfig')),
     );
     return found.isOurs && reconciler.isCreator(stored);
   };

@@ -9,8 +9,8 @@ export class Tunnel {
   readonly #connections = new LoadBalancer();
   #isCut = false;
 
-  /** Resolves to the configuration that makes an API server use it. It leads only to `webhookPort`. */
-  async listen(udsName: string, webhookPort: number): Promise<object> {
+  /** Resolves to the configuration that makes an API server use it. It leads only to `webhookPort`. Calls of a Service take the egress `cluster`. */
+  async listen(udsName: string, webhookPort: number, egress = 'controlplane'): Promise<object> {
     this.#connections.targets = [webhookPort];
     this.#server.on('connect', (_request, caller) => {
       if (this.#isCut)
@@ -25,13 +25,17 @@ export class Tunnel {
     });
     await once(this.#server.listen(udsName), 'listening');
     const connection = { proxyProtocol: 'HTTPConnect', transport: { uds: { udsName } } };
-    const egressSelections = [{ name: 'controlplane', connection }];
+    const egressSelections = [{ name: egress, connection }];
     return { apiVersion: 'apiserver.k8s.io/v1beta1', kind: 'EgressSelectorConfiguration', egressSelections };
   }
 
   cut(isCut: boolean): void {
     this.#isCut = isCut;
     if (isCut) this.#connections.hangUp();
+  }
+
+  silence(): void {
+    this.#connections.silence();
   }
 
   close(): void {

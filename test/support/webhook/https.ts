@@ -73,8 +73,11 @@ export function createWebhook(
   const reported: string[] = [];
   const backlog = { isBehind: false, pausedMs: 0 };
   const handler = createAdmissionApp({
-    judge,
-    isFromApiServer: (_, path) => !path.includes('stranger'),
+    callers: {
+      identify: (path, address) =>
+        Promise.resolve({ isApiServer: !path.includes('stranger'), key: 'none', address }),
+      answer: (request, _, call) => judge(request, call),
+    },
     report: (_, { outcome }) => reported.push(outcome),
     settingsFor: () => settings,
     ownNamespace: 'own',
@@ -110,8 +113,8 @@ export async function valueOf(metric: Pick<Counter | Gauge, 'get'>, labels = '')
   return (await countsOf(metric))[labels] ?? 0;
 }
 
-export function head(length: number): string {
-  return `POST /validate HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: ${length}\r\n\r\n`;
+export function head(length: number, path = '/validate'): string {
+  return `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: ${length}\r\n\r\n`;
 }
 
 /** Writes `bytes` to `socket` and collects what comes back. */

@@ -10,6 +10,7 @@ import { Server } from '../../../src/webhook/server.ts';
 import { parsedLeaseRequest } from '../../support/admission-review.ts';
 import { t0 } from '../../support/locks.ts';
 import { ManualTime } from '../../support/kube-client/manual-time.ts';
+import { callWithoutHttp } from '../../support/webhook/calls.ts';
 import { testContext } from '../../support/webhook/replica-context.ts';
 import { MemoryCluster, until } from './replica/memory-cluster.ts';
 
@@ -68,9 +69,9 @@ export async function start(plugIn: (replica: Replica) => void, labels = {}) {
     let isAnswered = false;
     const [entry] = listAt(cluster.objects.get(configuration), 'webhooks');
     const url = textAt(entry, 'clientConfig', 'url');
-    const judging = app
-      .judge({ ...parsedLeaseRequest, ...changes }, 0, path || url)
-      .finally(() => (isAnswered = true));
+    const judging = callWithoutHttp(app, { ...parsedLeaseRequest, ...changes }, path || url).finally(
+      () => (isAnswered = true),
+    );
     // The judge waits briefly for its watch and for other replicas.
     await until(() => isAnswered || time.advance(50));
     const { answer, decided } = await judging;
@@ -89,7 +90,7 @@ export async function start(plugIn: (replica: Replica) => void, labels = {}) {
     errors.mock.calls.flatMap(([fields, message]) =>
       message === 'feature failed' ? (fields as Failure) : [],
     );
-  return { cluster, time, server, webhook, review, context, errors, warnings, pass, failureLines };
+  return { app: app!, cluster, time, server, webhook, review, context, errors, warnings, pass, failureLines };
 }
 
 export function leaseHeldBy(holderIdentity: string, name = 'controller'): object {

@@ -10,12 +10,14 @@ import { issueServingCertificate } from '../../support/serving-certificate.ts';
 import { startFakeApiServer } from '../../support/kube-client/fake-api-server.ts';
 import { ManualTime } from '../../support/kube-client/manual-time.ts';
 import { RecordingLogger } from '../../support/kube-client/recorder.ts';
+import { callWithoutHttp } from '../../support/webhook/calls.ts';
 import { converse, parseAnswers } from '../../support/webhook/https.ts';
 import { testContext } from '../../support/webhook/replica-context.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 
 const believing = {
-  callKey: { isFromApiServer: () => true, isUnknownIn: () => false },
+  callKey: { isCanaryWithoutKey: false, kindIn: () => 'right' as const },
+  addresses: { isOfTeamPod: () => false, probed: () => undefined, disbelieved: () => undefined },
   catchUp: () => Promise.resolve(),
 };
 
@@ -82,9 +84,13 @@ describe('the webhook server', () => {
       });
       const checked = vi.spyOn(context.memories, 'factsFor');
 
-      const [{ judge }] = createListener.mock.calls[0]!;
+      const [app] = createListener.mock.calls[0]!;
       const object = { ...(parsedLeaseRequest.oldObject as object), spec: { holderIdentity: '' } };
-      await judge({ ...parsedLeaseRequest, object, userInfo: { username, groups: [], extra: {} } }, 0, '');
+      await callWithoutHttp(
+        app,
+        { ...parsedLeaseRequest, object, userInfo: { username, groups: [], extra: {} } },
+        '',
+      );
       expect(checked.mock.calls[0]?.[0].requester.groups).toEqual(expected ? [releasersGroup] : []);
     },
   );

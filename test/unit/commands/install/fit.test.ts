@@ -55,11 +55,7 @@ function targetWith(objects: Readonly<Record<string, object>>) {
 function afterRun(choices: Partial<InstallRecord>): Installed {
   const binding = { kind: 'ClusterRoleBinding', metadata: { name: 'lockwarden' }, subjects: [{ namespace }] };
   const empty = { version: '1', declined: [], apiServerPorts: [], pullSecrets: [] };
-  const [stored] = withRecord(
-    [binding],
-    { ...empty, source: { kind: 'program', image: null }, ...choices },
-    [],
-  );
+  const [stored] = withRecord([binding], { ...empty, source: { kind: 'program', image: null }, ...choices });
   return { ...nothingInstalled, record: recordIn(stored, namespace) };
 }
 

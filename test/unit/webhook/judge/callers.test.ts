@@ -1,9 +1,13 @@
 /** A whole replica, called with and without the key. */
-import { describe, expect, test, vi } from 'vitest';
-import { admissionPath } from '../../../../src/core/names/call-path.ts';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { admissionPath, withoutCallKey } from '../../../../src/core/names/call-path.ts';
 import { canaryIdentities, canaryLeaseName, canaryWarning } from '../../../../src/core/names/canary.ts';
 import { bareRejectionDelayMs } from '../../../../src/webhook/judge/callers.ts';
-import { leaseHeldBy, start } from '../plugged-server.ts';
+import type { KubeClient } from '../../../../src/kube-client/client.ts';
+import { KubeError } from '../../../../src/kube-client/errors.ts';
+import type { WebhookConfiguration } from '../../../../src/kube-client/objects.ts';
+import { canaryWebhookName } from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { configuration, leaseHeldBy, start } from '../plugged-server.ts';
 
 const lock = { kind: 'Lease', namespace: 'apps', name: 'controller' } as const;
 const withoutKey = { path: admissionPath };
@@ -34,6 +38,17 @@ async function startWatched() {
     vi.spyOn(reachability, 'reached'),
   ];
   return { ...replica, traces };
+}
+
+/** Leaves all further requests unanswered. They time out at the end of the test. */
+function hangRequests(client: KubeClient): void {
+  const { promise, reject } = Promise.withResolvers<never>();
+  promise.catch(() => undefined);
+  const requests = vi.spyOn(client, 'request').mockReturnValue(promise);
+  onTestFinished(() => {
+    requests.mockRestore();
+    reject(new KubeError('timeout', 'the API server did not answer'));
+  });
 }
 
 const deletion = { operation: 'DELETE', oldObject: leaseHeldBy('a'), object: null };
@@ -91,21 +106,59 @@ test.each([
   expect(time.monotonicMs() - sentAt).toBeGreaterThanOrEqual(bareRejectionDelayMs);
 });
 
-test('a probe of the canary always gets its proof, but the failing tasks only with the canary’s UID', async () => {
-  const { review, context, cluster, pass } = await startWatched();
-  const canaryOf = (holder: string, uid: string) =>
-    withMetadata(leaseHeldBy(holder, canaryLeaseName), { namespace: 'own', uid });
-  const stored = cluster.put('leases', canaryOf(canaryLeaseName, 'real')) as { metadata: { uid: string } };
-  await pass(0);
-  context.failures.failedForCertain('PolicyStatus', { reason: 'lockpolicy/team/secret' }, '', 60_000);
-  const probe = (uid: string) => ({
+test('all the waits of a call end by its deadline, with the rejection', async () => {
+  const { review, time, cluster, context, app } = await startWatched();
+  const stored = context.memories.storedIfPodUnknown(lock)!;
+  context.memories.found(lock, stored, { namespace: 'apps', name: 'a', uid: 'pod' });
+  // The read of the key and that of the holder's pod both hang.
+  hangRequests(cluster.client);
+  const sentAt = time.monotonicMs();
+  const answer = await review(theft, { path: `${admissionPath}/${'0'.repeat(32)}` });
+  expect(answer.allowed).toBe(false);
+  expect(time.monotonicMs() - sentAt).toBeGreaterThanOrEqual(750);
+  expect(time.monotonicMs() - sentAt).toBeLessThanOrEqual(app.limits.judgeTimeoutMs);
+});
+
+describe('a probe of the canary', () => {
+  const canary = withMetadata(leaseHeldBy(canaryLeaseName, canaryLeaseName), { namespace: 'own' });
+  const probe = {
     namespace: 'own',
     name: canaryLeaseName,
     dryRun: true,
-    ...takeover(canaryOf(canaryLeaseName, uid), canaryIdentities.routine),
+    ...takeover(canary, canaryIdentities.routine),
+  };
+
+  test('gets its proof and the failing tasks only with the key', async () => {
+    const { review, context } = await startWatched();
+    context.failures.failedForCertain('PolicyStatus', { reason: 'lockpolicy/team/secret' }, '', 60_000);
+    const { warnings } = await review(probe);
+    expect(warnings).toContain(canaryWarning);
+    expect(warnings?.join()).toContain('lockpolicy/team/secret');
+    for (const path of [admissionPath, `${admissionPath}/${'0'.repeat(32)}`])
+      expect(await review(probe, { path })).toEqual({ uid: expect.any(String) as string, allowed: true });
   });
-  expect((await review(probe('guessed'), withoutKey)).warnings).toEqual([canaryWarning]);
-  const { warnings } = await review(probe(stored.metadata.uid), withoutKey);
-  expect(warnings).toContain(canaryWarning);
-  expect(warnings?.join()).toContain('lockpolicy/team/secret');
+
+  test.each([
+    [
+      'only the canary’s entry lacks the key, as under a leader of 0.10.0',
+      [canaryWebhookName],
+      [canaryWarning],
+      [],
+    ],
+    ['no entry has a key', null, undefined, ['CallKey']],
+  ])('without the key, if %s', async (_, names, warnings, failing) => {
+    const { review, cluster, context, pass } = await startWatched();
+    const { webhooks, ...rest } = cluster.objects.get(configuration) as WebhookConfiguration;
+    const stripped = webhooks?.map((each) =>
+      (names?.includes(each.name ?? '') ?? true)
+        ? (JSON.parse(withoutCallKey(JSON.stringify(each))) as object)
+        : each,
+    );
+    // The leader would put the key back at once.
+    hangRequests(cluster.client);
+    cluster.put('validatingwebhookconfigurations', { ...rest, webhooks: stripped });
+    await pass(1);
+    expect((await review(probe, withoutKey)).warnings).toEqual(warnings);
+    expect(context.failures.current.map(({ task }) => task)).toEqual(failing);
+  });
 });

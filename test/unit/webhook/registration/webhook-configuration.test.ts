@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
+import { withCallKey } from '../../../../src/webhook/registration/call-key.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import {
   desiredWebhookConfiguration,
@@ -21,19 +22,18 @@ describe('the webhook configuration', () => {
     'has the key in each entry that fails open, and never in one that fails closed (%j)',
     (changes) => {
       const special = [{ namespaces: ['a'], renewals: 'skip', failurePolicy: 'Fail' }] as const;
-      const { webhooks } = desiredWebhookConfiguration({
+      const desired = desiredWebhookConfiguration({
         ...options,
         ...changes,
-        callKey: 'KEY',
         leases: { ...options.leases, special },
         certainThefts: { condition: 'true', leftOut: [] },
       });
+      const { webhooks = [] } = withCallKey(desired, 'KEY');
       const keyed = webhooks.filter((each) => each.clientConfig?.url?.endsWith('/KEY'));
-      const open = webhooks.filter(
-        (each) => each.failurePolicy === 'Ignore' && !each.name?.startsWith('canary'),
-      );
+      const open = webhooks.filter((each) => each.failurePolicy === 'Ignore');
       expect(keyed).toEqual(open);
-      expect(keyed).toHaveLength(4);
+      expect(keyed.map(({ name }) => name)).toContain('canary.lockwarden.dev');
+      expect(keyed).toHaveLength(5);
     },
   );
 
@@ -65,6 +65,7 @@ describe('the webhook configuration', () => {
         scope: '*',
       },
       { apiGroups: ['coordination.k8s.io'], resources: ['leases'], operations: ['UPDATE'] },
+      { apiGroups: ['coordination.k8s.io'], resources: ['leases'], operations: ['UPDATE'] },
     ]);
   });
 
@@ -74,7 +75,8 @@ describe('the webhook configuration', () => {
       const { webhooks } = desiredWebhookConfiguration({ ...options, ownNamespace });
       const canary = webhooks.at(-1) ?? {};
       const { name, rules, matchConditions, namespaceSelector, failurePolicy, ...shared } = canary;
-      expect({ name, failurePolicy }).toEqual({ name: 'canary.lockwarden.dev', failurePolicy: 'Fail' });
+      expect({ name, failurePolicy }).toEqual({ name: 'canary-cause.lockwarden.dev', failurePolicy: 'Fail' });
+      expect(webhooks.at(-2)).toEqual({ ...canary, name: 'canary.lockwarden.dev', failurePolicy: 'Ignore' });
       for (const each of webhooks.slice(0, -1)) expect(each).toMatchObject(shared);
       expect(rules).toMatchObject([{ operations: ['UPDATE'], resources: ['leases'] }]);
       expect(namespaceSelector).toEqual({
@@ -122,6 +124,12 @@ describe('the webhook configuration', () => {
       ['policies.lockwarden.dev', 'Ignore', ' ', []],
       [
         'canary.lockwarden.dev',
+        'Ignore',
+        'In lockwarden-system',
+        ['the-canary', 'a-dry-run', 'no-probe-while-suspended'],
+      ],
+      [
+        'canary-cause.lockwarden.dev',
         'Fail',
         'In lockwarden-system',
         ['the-canary', 'a-dry-run', 'no-probe-while-suspended'],
@@ -174,10 +182,10 @@ describe('webhookDrift', () => {
   test('is found in added and removed entries, and in labels', () => {
     const more = stored();
     more.webhooks.push({ name: 'other' });
-    expect(webhookDrift(more, desired)).toEqual(['webhooks[4]']);
+    expect(webhookDrift(more, desired)).toEqual(['webhooks[5]']);
     const less = stored();
     less.webhooks.pop();
-    expect(webhookDrift(less, desired)).toEqual(['webhooks[3]']);
+    expect(webhookDrift(less, desired)).toEqual(['webhooks[4]']);
     const unlabelled = { ...stored(), metadata: {} };
     expect(webhookDrift(unlabelled, desired)).toContain('metadata.labels[app.kubernetes.io/name]');
   });

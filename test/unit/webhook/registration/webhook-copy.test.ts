@@ -1,5 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
+import { withCallKey } from '../../../../src/webhook/registration/call-key.ts';
 import { ownerOf } from '../../../../src/kube-client/owner.ts';
 import { readWebhookCopy, webhookCopyOf } from '../../../../src/webhook/registration/webhook-copy.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
@@ -16,7 +17,7 @@ const options = {
 } as const;
 
 test('the copy has the entries and the owner, but no key, even if a tool has stored one in an annotation', () => {
-  const stored = desiredWebhookConfiguration({ ...options, callKey });
+  const stored = withCallKey(desiredWebhookConfiguration(options), callKey);
   const annotations = {
     'meta.helm.sh/release-name': 'lockwarden',
     applied: gzipSync(JSON.stringify(stored)).toString('base64'),

@@ -21,7 +21,6 @@ beforeEach(() => {
     ...configure(standalone),
     store,
     certainThefts: () => thefts,
-    callKey: () => '0'.repeat(32),
   });
   desired.build('ca', false);
 });

@@ -248,7 +248,7 @@ describe('a standalone process', () => {
     expect(roster.living()).toEqual([]);
     roster.report(state);
     roster.report({ ...state });
-    expect(roster.living()).toEqual([{ ...state, takesKey: true, name: 'one', saidAtMs: nowMs }]);
+    expect(roster.living()).toEqual([{ ...state, name: 'one', saidAtMs: nowMs }]);
     expect(wakeTasks).toHaveBeenCalledOnce();
     expect(await roster.leave(AbortSignal.timeout(1))).toBe(true);
   });

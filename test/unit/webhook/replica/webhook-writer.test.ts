@@ -56,8 +56,8 @@ function createWriter(): void {
   webhookWatch = new WebhookWatch(options);
   writer = new WebhookWriter({
     ...options,
-    desired: new DesiredWebhook({ ...options, callKey: () => null }),
-    callKey: { termBegan: () => undefined },
+    desired: new DesiredWebhook(options),
+    callKey: { toWriteInto: () => '0'.repeat(32) },
     webhookWatch,
     certificates,
   });
@@ -94,7 +94,9 @@ describe('the webhook writer', () => {
   it('writes the configuration from policies and certificates', async () => {
     await lead();
     expect(trusted()).toBe('one');
-    expect(textAt(objectAt(entry(), 'clientConfig'), 'url')).toBe('https://127.0.0.1:4711/validate');
+    expect(textAt(objectAt(entry(), 'clientConfig'), 'url')).toBe(
+      `https://127.0.0.1:4711/validate/${'0'.repeat(32)}`,
+    );
     expect(JSON.stringify(objectAt(entry(), 'namespaceSelector'))).toContain('kube-system');
     expect(logger.take()).toEqual(['info webhook registered']);
     expect(readiness()).toMatchObject({ ready: true, why: 'ok' });
@@ -142,7 +144,7 @@ describe('the webhook writer', () => {
     await logger.until(putBack);
     expect(logger.fields.at(-1)).toMatchObject({
       configuration: 'lockwarden',
-      changed: ['webhooks[0]', 'webhooks[1]', 'webhooks[2]', 'webhooks[3]'],
+      changed: ['webhooks[0]', 'webhooks[1]', 'webhooks[2]', 'webhooks[3]', 'webhooks[4]'],
     });
     expect(trusted()).toBe('one');
   });
