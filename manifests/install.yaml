@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/audit-version: latest
     pod-security.kubernetes.io/enforce: restricted
@@ -26,7 +26,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: clusterlockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev
@@ -708,7 +708,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev
@@ -1213,7 +1213,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-limits
 spec:
   failurePolicy: Fail
@@ -1322,7 +1322,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-limits
 spec:
   policyName: lockwarden-limits
@@ -1336,7 +1336,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
   namespace: lockwarden-system
 ---
@@ -1346,7 +1346,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
   namespace: lockwarden-system
 rules:
@@ -1431,7 +1431,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
   namespace: lockwarden-system
 roleRef:
@@ -1449,7 +1449,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-suspended
   namespace: lockwarden-system
 rules:
@@ -1466,7 +1466,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
 rules:
 - apiGroups:
@@ -1597,7 +1597,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -1614,7 +1614,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
   name: lockwarden-policies-view
 rules:
@@ -1643,7 +1643,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
   name: lockwarden-policies-admin
 rules:
@@ -1664,7 +1664,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-critical-pods
   namespace: lockwarden-system
 spec:
@@ -1683,7 +1683,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
 spec:
   limited:
@@ -1703,7 +1703,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-leases
 spec:
   matchingPrecedence: 300
@@ -1740,7 +1740,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-lookups
 spec:
   matchingPrecedence: 300
@@ -1769,7 +1769,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-facts
 spec:
   matchingPrecedence: 300
@@ -1800,7 +1800,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1820,7 +1820,7 @@ metadata:
     app.kubernetes.io/component: metrics
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-metrics
   namespace: lockwarden-system
 spec:
@@ -1841,7 +1841,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1901,7 +1901,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        image: ghcr.io/lockwarden/lockwarden:0.10.0@sha256:NO-IMAGE--run-lockwarden-install--or-set-newName-and-newTag-in-your-kustomization
+        image: ghcr.io/lockwarden/lockwarden:0.11.0@sha256:NO-IMAGE--run-lockwarden-install--or-set-newName-and-newTag-in-your-kustomization
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -1974,7 +1974,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1991,7 +1991,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -2046,7 +2046,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-heartbeat
 spec:
   matchResources:
@@ -2097,7 +2097,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-stand-in
 spec:
   matchResources:
@@ -2140,7 +2140,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-guard
 spec:
   auditAnnotations:
@@ -2184,7 +2184,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-switch
 spec:
   auditAnnotations:
@@ -2221,7 +2221,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-anchor
 spec:
   paramRef:
@@ -2246,7 +2246,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   name: lockwarden-anchor
 spec:
   failurePolicy: Ignore
@@ -2279,6 +2279,6 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
     remediation.webhook.shoot.gardener.cloud/exclude: "true"
   name: lockwarden

@@ -1,4 +1,7 @@
-/** After an upgrade from the last release, a standby's fake calls cost a leader nothing, and `review` lists only its real attempts. */
+/**
+ * Two leaders were there before the last release was installed and upgraded. Neither a Job's deletion nor a standby that knows the key costs
+ * them their locks, and `review` lists only the real attempts.
+ */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -12,13 +15,14 @@ import { Applier } from '../integration/support/manifests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
 import { lastRelease } from '../support/releases.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
-import { candidates, holderAfterRenewal } from './support/electors.ts';
+import { candidates, holderAfterRenewal, rogue } from './support/electors.ts';
 import { forger } from './support/forger.ts';
 import { uninstall } from './support/lifecycle.ts';
 import { last, loadLastRelease, present, repository, type Version } from './support/versions.ts';
 
 const timeout = 900_000;
 const lock = { namespace: 'fake-calls', name: 'orders' };
+const cleaned = { namespace: 'first-day', name: 'billing' };
 
 let cluster: KindCluster;
 
@@ -46,8 +50,60 @@ async function startForger(holder: string): Promise<string> {
   await cluster.kubectl('-n', lock.namespace, ...role);
   await cluster.kubectl('-n', lock.namespace, ...binding, `--serviceaccount=${lock.namespace}:${lock.name}`);
   const name = holder.replace(/-\w+$/, '-zzzzz');
-  await new Applier(cluster.client).apply(forger(name, { ...lock, holderPod, replicas }, images.lockwarden));
+  const keyedPath = await cluster.kubectl(
+    'get',
+    'validatingwebhookconfiguration',
+    'lockwarden',
+    '-o=jsonpath={.webhooks[0].clientConfig.service.path}',
+  );
+  await new Applier(cluster.client).apply(
+    forger(name, { ...lock, holderPod, replicas, keyedPath }, images.lockwarden),
+  );
   return name;
+}
+
+/** Lets a Job with an account of its own delete the second lock. */
+async function deleteByJob(): Promise<void> {
+  const { namespace, name } = cleaned;
+  await cluster.kubectl('-n', namespace, 'create', 'serviceaccount', 'cleanup');
+  await cluster.kubectl('-n', namespace, 'create', 'role', 'cleanup', '--verb=delete', '--resource=leases');
+  await cluster.kubectl(
+    '-n',
+    namespace,
+    'create',
+    'rolebinding',
+    'cleanup',
+    '--role=cleanup',
+    `--serviceaccount=${namespace}:cleanup`,
+  );
+  const script = `
+    const folder = '/var/run/secrets/kubernetes.io/serviceaccount/';
+    const read = (file) => require('node:fs').readFileSync(folder + file, 'utf8');
+    const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
+    const path = '/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${name}';
+    const options = { host, port, path, method: 'DELETE', ca: read('ca.crt'), headers: { authorization: 'Bearer ' + read('token') } };
+    require('node:https').request(options, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1)).end();`;
+  const { spec } = rogue(namespace, 'cleanup', images.lockwarden, ['node', '-e', script]);
+  const metadata = { namespace, name: 'cleanup' };
+  await new Applier(cluster.client).apply({
+    apiVersion: 'batch/v1',
+    kind: 'Job',
+    metadata,
+    spec: { template: { spec } },
+  });
+  await cluster.kubectl('-n', namespace, 'wait', '--for=condition=Complete', '--timeout=2m', 'job/cleanup');
+}
+
+async function restartsIn(namespace: string, ...pods: readonly string[]): Promise<readonly string[]> {
+  const counts = await cluster.kubectl(
+    '-n',
+    namespace,
+    'get',
+    'pods',
+    ...pods,
+    '-o=jsonpath={..containerStatuses[*].restartCount}',
+  );
+  return [...new Set(counts.split(' '))];
 }
 
 describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
@@ -55,24 +111,27 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     cluster = await KindCluster.open();
     await loadLastRelease(cluster);
     await uninstall(cluster);
-    for (const object of candidates(lock.namespace, lock.name, images.elector, { replicas: 2 }))
-      await new Applier(cluster.client).apply(object);
+    for (const { namespace, name } of [lock, cleaned])
+      for (const object of candidates(namespace, name, images.elector, { replicas: 2 }))
+        await new Applier(cluster.client).apply(object);
   }, timeout);
 
   afterAll(async () => {
     await rm(last.checkout, { recursive: true, force: true });
-    await cluster.kubectl('delete', 'namespace', lock.namespace, '--ignore-not-found');
+    await cluster.kubectl('delete', 'namespace', lock.namespace, cleaned.namespace, '--ignore-not-found');
     await uninstall(cluster);
     await cluster.kubectl('apply', '-k', join(stateFolder, 'overlay'));
     await cluster.untilRolledOut();
     cluster.close();
   }, timeout);
 
-  test('fake calls help no standby, and leave no record', { timeout }, async () => {
+  test('both leaders stay, and fake calls leave no record', { timeout }, async () => {
     const holder = await holderAfterRenewal(cluster, lock);
+    const otherHolder = await holderAfterRenewal(cluster, cleaned);
     await install(last);
     await install(present);
     await lockwarden('status', '--wait', '--enforcing');
+    await deleteByJob();
     const standby = await startForger(holder);
 
     await cluster.kubectl(
@@ -84,16 +143,21 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
       `pod/${standby}`,
     );
     const log = await cluster.log(lock.namespace, standby);
-    const fake = Array.from({ length: 18 }, () => 200);
+    const fake = Array.from({ length: 36 }, () => 200);
     expect(JSON.parse(log)).toEqual({ fake, take: 403, release: 403, recreate: 403 });
     expect(await holderAfterRenewal(cluster, lock)).toBe(holder);
-    const restarts = '-o=jsonpath={.status.containerStatuses[0].restartCount}';
-    expect(await cluster.kubectl('-n', lock.namespace, 'get', 'pod', holder, restarts)).toBe('0');
+    expect(await holderAfterRenewal(cluster, cleaned)).toBe(otherHolder);
+    expect(await restartsIn(lock.namespace, holder)).toEqual(['0']);
+    expect(await restartsIn(cleaned.namespace, otherHolder)).toEqual(['0']);
+    expect(await restartsIn(ownNamespace)).toEqual(['0']);
+    const ofJob = await lockwarden('review', '--cluster', '--since=30m', '-n', cleaned.namespace);
+    expect(listAt(ofJob, 'rejections').map((each) => textAt(each, 'reason'))).toContain('LiveLockDeleted');
 
     const report = await lockwarden('review', '--cluster', '--since=30m', '-n', lock.namespace);
     const records = listAt(report, 'rejections').map(
       (each) => `${textAt(each, 'pod')} ${textAt(each, 'reason')}`,
     );
+    expect(JSON.stringify(report)).toContain('KeyMissed');
     // The honest standby may also try while the lock is deleted.
     const isOfHonestStandby = (each: string): boolean =>
       /^orders-\S+ PrematureRecreation$/.test(each) && !each.startsWith(standby);

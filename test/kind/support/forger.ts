@@ -1,4 +1,7 @@
-/** A standby's pod that sends fake calls to every replica, and then really tries to take, release and delete the lock. */
+/**
+ * A standby's pod that knows the key. It sends fake calls, idle requests and huge names to every replica, and meanwhile really tries to take,
+ * release and delete the lock.
+ */
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { rogue } from './electors.ts';
 
@@ -11,13 +14,15 @@ interface Target {
   readonly holderPod: { readonly name: string; readonly uid: string };
   /** The addresses of the replicas' pods. */
   readonly replicas: readonly string[];
+  /** The webhook's path, with the key. */
+  readonly keyedPath: string;
 }
 
 const program = String.raw`
   const { readFileSync } = require('node:fs');
   const { request } = require('node:https');
   const { text } = require('node:stream/consumers');
-  const { namespace, name, holderPod, replicas } = JSON.parse(process.argv[1]);
+  const { namespace, name, holderPod, replicas, keyedPath } = JSON.parse(process.argv[1]);
   const folder = '/var/run/secrets/kubernetes.io/serviceaccount';
   const collection = '/apis/coordination.k8s.io/v1/namespaces/' + namespace + '/leases';
 
@@ -36,8 +41,11 @@ const program = String.raw`
       'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
     },
   }, body);
-  const fake = (call) => Promise.all(replicas.map((host) => send(
-    { host, port: 9443, path: '/validate', method: 'POST', rejectUnauthorized: false, headers: { 'content-type': 'application/json' } },
+  const webhook = (host, path, headers) =>
+    ({ host, port: 9443, path, method: 'POST', rejectUnauthorized: false, headers: { 'content-type': 'application/json', ...headers } });
+  const targets = replicas.flatMap((host) => ['/validate', keyedPath].map((path) => [host, path]));
+  const fake = (call) => Promise.all(targets.map(([host, path]) => send(
+    webhook(host, path),
     { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: {
       uid: crypto.randomUUID(),
       kind: { group: 'coordination.k8s.io', version: 'v1', kind: 'Lease' },
@@ -59,6 +67,9 @@ const program = String.raw`
   async function attempt(what, write) {
     const oldObject = JSON.parse((await api('GET', collection + '/' + name)).text);
     const changed = (spec) => ({ ...oldObject, spec: { ...oldObject.spec, ...spec } });
+    const idle = [...targets, ...targets, ...targets, ...targets].map(([host, path]) =>
+      request({ ...webhook(host, path, { 'content-length': 20 * 2 ** 20 }), agent: false }).on('error', () => {}));
+    for (const each of idle) each.flushHeaders();
     const answers = await Promise.all([
       fake({ operation: 'UPDATE', oldObject, object: changed({ holderIdentity: 'x' }), userInfo: { username: '${forgedUser}' } }),
       fake({ operation: 'UPDATE', oldObject, object: changed({ holderIdentity: '' }), userInfo: holder }),
@@ -66,9 +77,11 @@ const program = String.raw`
     ]);
     statuses.fake.push(...answers.flat().map(({ status }) => status));
     statuses[what] = (await write()).status;
+    for (const each of idle) each.destroy();
   }
 
   (async () => {
+    for (let n = 0; n < 20; n += 1) await fake({ operation: 'CREATE', object: {}, name: String(n).padEnd(8 * 2 ** 20, 'x') });
     const patch = (spec) => api('PATCH', collection + '/' + name, { spec });
     await attempt('take', () => patch({ holderIdentity: 'rogue', renewTime: now() }));
     await attempt('release', () => patch({ holderIdentity: '' }));
