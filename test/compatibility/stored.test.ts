@@ -12,7 +12,10 @@ import { mergeEdits } from '../../src/commands/install/edits.ts';
 import { holdsPart, programLabels } from '../../src/commands/install/program.ts';
 import { parsedAnnotationOf, recordIn } from '../../src/commands/install/record.ts';
 import { keptSource } from '../../src/commands/install/source.ts';
-import { declaredComponentsIn } from '../../src/inspect/cluster/snapshot/declared-components.ts';
+import {
+  declaredComponentsIn,
+  installRecordKey,
+} from '../../src/inspect/cluster/snapshot/declared-components.ts';
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
 import {
   incidentAnnotation,
@@ -41,6 +44,9 @@ import { parseSummary } from '../../src/features/summary/summary.ts';
 import { readTestMarks, testMarkKey } from '../../src/webhook/policies/test-marks.ts';
 import { parseLogLine } from '../../src/inspect/logs/entry.ts';
 import { notedGaps } from '../../src/features/summary/notes.ts';
+import { storedCallKeyOf } from '../../src/webhook/registration/call-key.ts';
+import { readWebhookCopy } from '../../src/webhook/registration/webhook-copy.ts';
+import { CallKey } from '../../src/webhook/replica/call-key.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 
@@ -343,5 +349,40 @@ describe.each(releases)('format $format, as $name has stored it', ({ name: relea
     expect(settingsOf(team)).toMatchObject({ toleranceMs: 2_000, exempt: { groups: ['operators'] } });
     expect(settingsOf('other')).toMatchObject({ exempt: { groups: [] }, shortening: true });
     expect(settingsOf('kube-node-lease')).toBeNull();
+  });
+
+  if (format < 7) return;
+
+  const configuration = object('ValidatingWebhookConfiguration-lockwarden');
+
+  it('the key in the webhook configuration, which a replica believes and a new leader keeps', () => {
+    const url = textAt(listAt(configuration, 'webhooks')[0], 'clientConfig', 'url');
+    const key = new CallKey();
+    key.see(configuration);
+    expect(key.kindIn(new URL(url).pathname)).toBe('right');
+    expect(key.toWriteInto(configuration)).toBe(basename(url));
+  });
+
+  it('the copy of the webhook configuration, which has its entries without the key', () => {
+    const version = textAt(configuration, 'metadata', 'resourceVersion');
+    const copy = readWebhookCopy(object('ConfigMap-lockwarden-webhook'), version);
+    const namesIn = (each: unknown) => listAt(each, 'webhooks').map((entry) => textAt(entry, 'name'));
+    expect(namesIn(copy)).toEqual(namesIn(configuration));
+    expect(storedCallKeyOf(copy)).toBeNull();
+  });
+
+  it('the cause of a failing task', () => {
+    const replicas = readReplicaReports(object('ConfigMap-lockwarden-replicas-failing'));
+    const failure = replicas
+      .flatMap(({ failures = [] }) => failures)
+      .find(({ task }) => task === 'Heartbeat');
+    expect(failure?.cause).toBe('RequestFailed');
+  });
+
+  it('the components, which are declared also without the installer’s record', () => {
+    const binding = object('ClusterRoleBinding-lockwarden');
+    const annotations = { ...objectAt(binding, 'metadata', 'annotations'), [installRecordKey]: '' };
+    const withoutRecord = { ...binding, metadata: { ...objectAt(binding, 'metadata'), annotations } };
+    expect(declaredComponentsIn(withoutRecord, 'lockwarden-system')).toEqual(['fences', 'ha']);
   });
 });

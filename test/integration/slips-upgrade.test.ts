@@ -1,10 +1,19 @@
-/** Policies with slips that the last release has really stored: an upgrade, a restore and going back change nothing that is in force. */
+/**
+ * Policies with slips that 0.9.0 has really stored: the upgrades, a restore and going back change nothing that is in force.
+ * Like a user's cluster, this one goes through the last release.
+ */
 // @module-tag trial
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace } from '../support/kube-client/cluster.ts';
-import { buildRelease, isInHistory, lastRelease, type BuiltRelease } from '../support/releases.ts';
+import {
+  buildRelease,
+  isInHistory,
+  lastRelease,
+  lastReleaseWithSlips,
+  type BuiltRelease,
+} from '../support/releases.ts';
 import { auditing, byHelm, byKubectl, kubectl } from '../support/slips.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';
 import { patience, thisCheckout } from './support/fail-closed.ts';
@@ -104,17 +113,18 @@ async function storeSlips(): Promise<void> {
 }
 
 // Each test goes on from the one before it.
-describe.runIf(isInHistory(lastRelease))(`slips that ${lastRelease.name} has stored`, { timeout }, () => {
+describe.runIf(isInHistory(lastReleaseWithSlips))('slips that 0.9.0 has stored', { timeout }, () => {
   beforeAll(async () => {
+    const withSlips = await buildRelease(lastReleaseWithSlips);
     previous = await buildRelease(lastRelease);
     cluster = await startCluster();
     ({ kubeconfig } = cluster.controlPlane);
-    await applyManifests(previous);
+    await applyManifests(withSlips);
     const ofAccount = await kubeconfigOfServiceAccount(cluster.controlPlane, cluster.client);
     const args = [...quickElection, '--shutdown-grace-period=5s'];
     replicas = await ReplicaSet.create({ kubeconfig: ofAccount, client: cluster.client, args });
     await holdLocks();
-    await changeTo(previous);
+    await changeTo(withSlips);
     await storeSlips();
     await expectAsStored();
   }, timeout);
@@ -125,6 +135,11 @@ describe.runIf(isInHistory(lastRelease))(`slips that ${lastRelease.name} has sto
     await cluster.controlPlane.stop();
   });
 
+  test('mean the same in the last release', async () => {
+    await changeTo(previous);
+    await expectAsStored();
+  });
+
   test('mean the same after the upgrade, and after a restart', async () => {
     await changeTo(thisCheckout);
     await expectAsStored();
@@ -132,7 +147,7 @@ describe.runIf(isInHistory(lastRelease))(`slips that ${lastRelease.name} has sto
     await expectAsStored();
   });
 
-  test('mean the same after going back', async () => {
+  test('mean the same after going back to the last release', async () => {
     await changeTo(previous);
     await expectAsStored();
     await changeTo(thisCheckout);

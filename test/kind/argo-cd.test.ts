@@ -35,9 +35,7 @@ let leaders: SteadyLeaders;
 
 /** The first block of code in a version's section "GitOps" that contains `text`. */
 async function blockOfManual({ checkout }: Version, text: string): Promise<string> {
-  const readPage = (name: string): Promise<string> => readFile(join(checkout, 'docs', `${name}.md`), 'utf8');
-  // 0.9.0 has the section on another page.
-  const manual = await readPage('platforms').catch(() => readPage('install-options'));
+  const manual = await readFile(join(checkout, 'docs/platforms.md'), 'utf8');
   const section = manual.slice(manual.indexOf('## GitOps'));
   const blocks = [...section.matchAll(/```\w+\n(.*?)```/gs)].map(([, code = '']) => code);
   const block = blocks.find((code) => code.includes(text));

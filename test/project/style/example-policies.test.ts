@@ -10,6 +10,7 @@ import { PolicyAdmissionLinter } from '../../../src/features/lint/replica/policy
 import { apiVersion } from '../../../src/policy/api.ts';
 import type { AdmissionRequest } from '../../../src/webhook/judge/review.ts';
 import { ownNamespace, storeWith } from '../../support/policy/policies.ts';
+import { lastRelease } from '../../support/releases.ts';
 import { pages } from './pages.ts';
 import { files, read } from './tree.ts';
 import { manifestsIn } from '../../../src/text/input/manifests.ts';
@@ -49,7 +50,7 @@ function exportOf(object: JsonObject): JsonObject {
     textAt(object, 'kind')
   ];
   const stored = fieldsOf(
-    JSON.parse(read(`test/fixtures/stored/c8812c4c/${textAt(object, 'kind')}-${name ?? ''}.json`)),
+    JSON.parse(read(`test/fixtures/stored/${lastRelease.name}/${textAt(object, 'kind')}-${name ?? ''}.json`)),
   );
   const annotations = { 'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify(object) };
   const metadata = { ...fieldsOf(stored['metadata']), ...fieldsOf(object['metadata']), annotations };
