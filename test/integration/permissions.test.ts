@@ -48,11 +48,9 @@ const grants = install
   .flatMap(grantsOf);
 
 const readsLeases = 'ClusterRole: get leases.coordination.k8s.io';
-/** These bindings exist only as leftovers. A leader of the last release watches them, and still runs when the new role is applied. */
-const readsLeftovers = ['get', 'list', 'watch'].flatMap((verb) =>
-  ['lockwarden-switch', 'lockwarden-guard'].map(
-    (name) => `ClusterRole: ${verb} validatingadmissionpolicybindings.admissionregistration.k8s.io ${name}`,
-  ),
+/** These bindings exist only as leftovers, so the check of the confinement does not find them here. */
+const readsLeftovers = ['lockwarden-switch', 'lockwarden-guard'].map(
+  (name) => `ClusterRole: get validatingadmissionpolicybindings.admissionregistration.k8s.io ${name}`,
 );
 
 let controlPlane: ControlPlane;
