@@ -1254,12 +1254,21 @@ spec:
       - secrets
       - configmaps
       scope: Namespaced
+    - apiGroups:
+      - rbac.authorization.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - DELETE
+      resources:
+      - rolebindings
+      scope: Namespaced
   validations:
-  - expression: dyn(object).?webhooks.orValue([]).all(entry, entry.?rules.orValue([]).all(rule,
-      rule.apiGroups == ['lockwarden.dev'] || rule.apiGroups == ['coordination.k8s.io']
-      && rule.resources == ['leases'] || rule.apiGroups == [''] && rule.resources.all(name,
-      name in ['configmaps', 'endpoints'])) || variables.oldEntries.exists(old, old.name
-      == entry.name && old.?rules == entry.?rules && old.clientConfig.?url == entry.clientConfig.?url
+  - expression: variables.entries.all(entry, entry.?rules.orValue([]).all(rule, rule.apiGroups
+      == ['lockwarden.dev'] || rule.apiGroups == ['coordination.k8s.io'] && rule.resources
+      == ['leases'] || rule.apiGroups == [''] && rule.resources.all(name, name in
+      ['configmaps', 'endpoints'])) || variables.oldEntries.exists(old, old.name ==
+      entry.name && old.?rules == entry.?rules && old.clientConfig.?url == entry.clientConfig.?url
       && old.clientConfig.?service == entry.clientConfig.?service))
     message: lockwarden's webhook may review only Leases, ConfigMaps, Endpoints and
       lockwarden's own kinds
@@ -1273,11 +1282,12 @@ spec:
       which must fail open within two seconds, and call its Service or a host in the
       variable ownHosts
     reason: Forbidden
-  - expression: object.metadata.?finalizers.orValue([]).all(name, oldObject != null
-      && name in oldObject.metadata.?finalizers.orValue([]))
+  - expression: object == null || object.metadata.?finalizers.orValue([]).all(name,
+      oldObject != null && name in oldObject.metadata.?finalizers.orValue([]))
     message: lockwarden's account may not add a finalizer
     reason: Forbidden
-  - expression: '!dyn(object).?immutable.orValue(false) || oldObject != null && dyn(oldObject).?immutable.orValue(false)'
+  - expression: object == null || !dyn(object).?immutable.orValue(false) || oldObject
+      != null && dyn(oldObject).?immutable.orValue(false)
     message: lockwarden's account may not make a Secret or a ConfigMap immutable
     reason: Forbidden
   - expression: request.kind.kind != 'Secret' || object.metadata.name == 'lockwarden-certs'
@@ -1289,6 +1299,10 @@ spec:
     message: lockwarden's account may write only ConfigMaps whose names begin with
       lockwarden-
     reason: Forbidden
+  - expression: request.kind.kind != 'RoleBinding' || oldObject.metadata.name.split('.')[0]
+      == 'lockwarden-suspended'
+    message: lockwarden's account may delete only the RoleBindings of suspensions
+    reason: Forbidden
   variables:
   - expression: request.userInfo.username.split(':')[2]
     name: ownNamespace
@@ -1296,15 +1310,17 @@ spec:
     name: ownHosts
   - expression: '[''kube-node-lease'', ''kube-system''].filter(name, name != variables.ownNamespace)'
     name: systemNamespaces
+  - expression: 'object == null ? [] : dyn(object).?webhooks.orValue([])'
+    name: entries
   - expression: dyn(oldObject).?webhooks.orValue([])
     name: oldEntries
-  - expression: dyn(object).?webhooks.orValue([]).filter(entry, !variables.oldEntries.exists(old,
+  - expression: variables.entries.filter(entry, !variables.oldEntries.exists(old,
       old.name == entry.name && size(old) == size(entry) && old.clientConfig.?url
       == entry.clientConfig.?url && old.clientConfig.?service == entry.clientConfig.?service
       && old.all(field, field == 'clientConfig' || field in entry && old[field] ==
       entry[field]))).map(entry, entry.name)
     name: changedNames
-  - expression: dyn(object).?webhooks.orValue([]).filter(entry, entry.?rules.orValue([]).exists(rule,
+  - expression: variables.entries.filter(entry, entry.?rules.orValue([]).exists(rule,
       rule.apiGroups != ['lockwarden.dev']) && !entry.?namespaceSelector.?matchExpressions.orValue([]).exists(term,
       term.key == 'kubernetes.io/metadata.name' && term.operator in ['In', 'NotIn']
       && variables.systemNamespaces.all(name, (name in term.values) == (term.operator
@@ -1410,8 +1426,6 @@ rules:
   - update
 - apiGroups:
   - rbac.authorization.k8s.io
-  resourceNames:
-  - lockwarden-suspended
   resources:
   - rolebindings
   verbs:

@@ -30,9 +30,14 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [secrets, configmaps]
         scope: Namespaced
+      - apiGroups: [rbac.authorization.k8s.io]
+        apiVersions: ['*']
+        operations: [DELETE]
+        resources: [rolebindings]
+        scope: Namespaced
   matchConditions:
     # Recognises the account by its name or by its ClusterRole, so that either may be renamed. No namespace is named, because kustomize cannot
-    # change one inside an expression: for Secrets and ConfigMaps, the selector above passes only lockwarden's own.
+    # change one inside an expression: for namespaced objects, the selector above passes only lockwarden's own.
     # RBAC names only the first role that grants a permission. Two permissions are checked, in case another role also grants one of them.
     - name: by-lockwarden
       expression: >-
@@ -49,18 +54,20 @@ spec:
       expression: '[]'
     - name: systemNamespaces
       expression: "['kube-node-lease', 'kube-system'].filter(name, name != variables.ownNamespace)"
+    - name: entries
+      expression: 'object == null ? [] : dyn(object).?webhooks.orValue([])'
     - name: oldEntries
       expression: dyn(oldObject).?webhooks.orValue([])
     # The names of the entries that the write adds or changes, apart from the CA bundle. The component leases-only uses them too.
     - name: changedNames
       expression: >-
-        dyn(object).?webhooks.orValue([]).filter(entry, !variables.oldEntries.exists(old, old.name == entry.name && size(old) == size(entry)
+        variables.entries.filter(entry, !variables.oldEntries.exists(old, old.name == entry.name && size(old) == size(entry)
         && old.clientConfig.?url == entry.clientConfig.?url && old.clientConfig.?service == entry.clientConfig.?service
         && old.all(field, field == 'clientConfig' || field in entry && old[field] == entry[field]))).map(entry, entry.name)
     # The entries for locks, unless a term of their selector rules out all system namespaces by name.
     - name: systemEntries
       expression: >-
-        dyn(object).?webhooks.orValue([]).filter(entry, entry.?rules.orValue([]).exists(rule, rule.apiGroups != ['lockwarden.dev'])
+        variables.entries.filter(entry, entry.?rules.orValue([]).exists(rule, rule.apiGroups != ['lockwarden.dev'])
         && !entry.?namespaceSelector.?matchExpressions.orValue([]).exists(term,
         term.key == 'kubernetes.io/metadata.name' && term.operator in ['In', 'NotIn']
         && variables.systemNamespaces.all(name, (name in term.values) == (term.operator == 'NotIn'))))
@@ -71,7 +78,7 @@ spec:
     - message: lockwarden's webhook may review only Leases, ConfigMaps, Endpoints and lockwarden's own kinds
       reason: Forbidden
       expression: >-
-        dyn(object).?webhooks.orValue([]).all(entry,
+        variables.entries.all(entry,
         entry.?rules.orValue([]).all(rule, rule.apiGroups == ['lockwarden.dev']
         || rule.apiGroups == ['coordination.k8s.io'] && rule.resources == ['leases']
         || rule.apiGroups == [''] && rule.resources.all(name, name in ['configmaps', 'endpoints']))
@@ -91,12 +98,12 @@ spec:
     - message: lockwarden's account may not add a finalizer
       reason: Forbidden
       expression: >-
-        object.metadata.?finalizers.orValue([]).all(name, oldObject != null && name in oldObject.metadata.?finalizers.orValue([]))
+        object == null || object.metadata.?finalizers.orValue([]).all(name, oldObject != null && name in oldObject.metadata.?finalizers.orValue([]))
     # Otherwise nobody could replace leaked keys or false facts in place.
     - message: lockwarden's account may not make a Secret or a ConfigMap immutable
       reason: Forbidden
       expression: >-
-        !dyn(object).?immutable.orValue(false) || oldObject != null && dyn(oldObject).?immutable.orValue(false)
+        object == null || !dyn(object).?immutable.orValue(false) || oldObject != null && dyn(oldObject).?immutable.orValue(false)
     # Kubernetes would fill a Secret of the type `kubernetes.io/service-account-token` with a token. An update cannot change the type.
     - message: lockwarden's account may write only the Secret lockwarden-certs, and create it only with the type Opaque
       reason: Forbidden
@@ -107,6 +114,10 @@ spec:
     - message: lockwarden's account may write only ConfigMaps whose names begin with lockwarden-
       reason: Forbidden
       expression: request.kind.kind != 'ConfigMap' || object.metadata.name.startsWith('lockwarden-')
+    # Other RoleBindings give permissions to lockwarden itself, and to the people on call.
+    - message: lockwarden's account may delete only the RoleBindings of suspensions
+      reason: Forbidden
+      expression: request.kind.kind != 'RoleBinding' || oldObject.metadata.name.split('.')[0] == 'lockwarden-suspended'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

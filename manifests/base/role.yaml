@@ -34,10 +34,10 @@ rules:
     resources: [leases]
     resourceNames: [lockwarden-guard]
     verbs: [get, list, watch, update]
-  # The RoleBinding that suspends lockwarden. Each replica watches it, and deletes it when its time is over. None can create it.
+  # The RoleBindings that suspend lockwarden. Each replica watches them, and deletes one when its time is over. None can create one.
+  # RBAC cannot limit `delete` to names with a prefix, so limits.yaml does that.
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [rolebindings]
-    resourceNames: [lockwarden-suspended]
     verbs: [list, watch, delete]
   # To create these Leases.
   - apiGroups: [coordination.k8s.io]

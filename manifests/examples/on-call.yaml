@@ -1,19 +1,55 @@
 # Lets the group `on-call` run `lockwarden suspend`, `resume` and `status`. Change the group, and the namespace if lockwarden runs in
 # another. See docs/operations.md#a-role-for-suspend-and-resume.
+#
+# The admission policy comes first, so that the Role is never without it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: lockwarden-on-call
+  annotations:
+    kubernetes.io/description: Limits the Role lockwarden-on-call to the RoleBindings of suspensions. It applies to no other user.
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: lockwarden-system
+    resourceRules:
+      - apiGroups: [rbac.authorization.k8s.io]
+        apiVersions: ['*']
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [rolebindings]
+  matchConditions:
+    # RBAC names the first role that grants a permission. Whoever may also patch RoleBindings has a wider role, and is not limited.
+    - name: by-that-role
+      expression: >-
+        authorizer.requestResource.check(request.operation.lowerAscii()).reason().contains(' of Role "lockwarden-on-call" ')
+        && !authorizer.requestResource.check('patch').allowed()
+  validations:
+    - message: the role for people on call may write only the RoleBindings of suspensions
+      reason: Forbidden
+      expression: >-
+        [object, oldObject].all(binding, binding == null
+        || binding.metadata.name.split('.')[0] == 'lockwarden-suspended' && binding.roleRef.name == 'lockwarden-suspended')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: lockwarden-on-call
+spec:
+  policyName: lockwarden-on-call
+  validationActions: [Deny]
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: lockwarden-on-call
   namespace: lockwarden-system
 rules:
-  # A suspension is a RoleBinding. RBAC cannot limit `create` to a name.
+  # A suspension is a RoleBinding. RBAC cannot limit writes to names with a prefix, so the admission policy above does that.
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [rolebindings]
-    verbs: [get, create]
-  - apiGroups: [rbac.authorization.k8s.io]
-    resources: [rolebindings]
-    resourceNames: [lockwarden-suspended]
-    verbs: [update, delete]
+    verbs: [get, list, create, update, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [roles]
     resourceNames: [lockwarden-suspended]

@@ -128,6 +128,18 @@ spec:
               '{{ $labels.user }} has suspended it until {{ $labels.until }}: {{ $labels.reason }}. Run
               `lockwarden resume` when that reason no longer holds.'
             runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardensuspended
+        - alert: LockwardenNamespaceSuspended
+          expr: max by (cluster, namespace, suspended_namespace, user, reason, until)
+            (lockwarden_namespace_suspension_info) == 1
+          labels:
+            severity: warning
+          annotations:
+            summary: A namespace is suspended, so no takeover is rejected there.
+            description:
+              '{{ $labels.user }} has suspended {{ $labels.suspended_namespace }} until {{ $labels.until }}: {{
+              $labels.reason }}. Run `lockwarden resume -n {{ $labels.suspended_namespace }}` when that reason
+              no longer holds.'
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennamespacesuspended
         - alert: LockwardenAbsent
           expr:
             group by (cluster) (last_over_time(lockwarden_ready[1d])) unless group by (cluster) (lockwarden_ready ==

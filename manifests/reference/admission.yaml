@@ -313,6 +313,52 @@ webhooks:
           ].exists(d, d.allowed() && d.reason().contains('lockwarden-suspended'))
           && authorizer.serviceAccount('lockwarden-system', 'lockwarden').group('').resource('configmaps')
             .namespace('lockwarden-system').check('create').allowed()
+      # Selects every write, apart from a takeover that may be early, in a namespace that the RoleBinding
+      # lockwarden-suspended.NAMESPACE has suspended. The authorizer is asked last, so never about a
+      # renewal.
+      - name: namespace-not-suspended
+        expression: |-
+          !(
+            request.operation == 'UPDATE'
+            && !(object.?spec.?holderIdentity == oldObject.?spec.?holderIdentity)
+            && type(oldObject.?spec.?leaseDurationSeconds.orValue(0)) == int
+            && oldObject.?spec.?leaseDurationSeconds.orValue(0) > 0
+            && size(oldObject.?metadata.?managedFields.orValue([])) <= 64
+            && size(object.?metadata.?managedFields.orValue([])) <= 64
+            && object.?metadata.?managedFields.orValue([]).exists(m,
+              'f:holderIdentity' in m.?fieldsV1[?'f:spec'].orValue({})
+              && type(m.?time.orValue('')) == string
+              && m.?time.orValue('').matches('^(19|2[01])[0-9]{2}-.{14}Z$')
+              && [
+                string(
+                  timestamp(m.time)
+                  - duration(
+                    string([int(oldObject.?spec.?leaseDurationSeconds.orValue(0)), 86400].min())
+                    + 's'
+                  )
+                )
+              ].exists(start,
+                oldObject.?metadata.?managedFields.orValue([]).exists(o,
+                  type(o.?time.orValue(0)) == string && o.time > start
+                )
+                || oldObject.?metadata.?creationTimestamp.orValue('') > start
+              )
+            )
+            && type(object.?spec.?holderIdentity.orValue('')) == string
+            && object.?spec.?holderIdentity.orValue('') != ''
+            && type(oldObject.?spec.?holderIdentity.orValue('')) == string
+            && oldObject.?spec.?holderIdentity.orValue('') != ''
+            && type(oldObject.?spec.?leaseDurationSeconds.orValue(0)) == int
+            && oldObject.?spec.?leaseDurationSeconds.orValue(0) > 0
+            && type(oldObject.?spec.?renewTime.orValue('')) == string
+            && oldObject.?spec.?renewTime.orValue('').matches('^(19|2[01])[0-9]{2}-.{21}Z$')
+            && size(oldObject.?metadata.?managedFields.orValue([])) > 0
+            && [
+              authorizer.serviceAccount('lockwarden-system', 'lockwarden-suspended.' + request.namespace)
+                .group('lockwarden.dev').resource('suspensions').namespace('lockwarden-system')
+                .check('use')
+            ].exists(d, d.allowed() && d.reason().contains('lockwarden-suspended'))
+          )
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
@@ -1297,12 +1343,16 @@ spec:
       expression: |-
         variables.jumpsAhead && variables.isGuarded
     # Whether an administrator has suspended lockwarden, by creating the RoleBinding
-    # lockwarden-suspended.
+    # lockwarden-suspended. The RoleBinding lockwarden-suspended.NAMESPACE does that for one namespace.
     - name: isSuspended
       expression: |-
         [
           authorizer.serviceAccount('lockwarden-system', 'lockwarden-suspended').group('lockwarden.dev')
             .resource('suspensions').namespace('lockwarden-system').check('use')
+        ].exists(d, d.allowed() && d.reason().contains('lockwarden-suspended'))
+        || [
+          authorizer.serviceAccount('lockwarden-system', 'lockwarden-suspended.' + request.namespace)
+            .group('lockwarden.dev').resource('suspensions').namespace('lockwarden-system').check('use')
         ].exists(d, d.allowed() && d.reason().contains('lockwarden-suspended'))
     # Whether this is the dry run that asks for the heartbeat. The condition selects nothing else in
     # this namespace.

@@ -319,7 +319,7 @@ function addChecks(
   context: ReplicaDependencies,
   { add }: ReplicaComponents,
   { events, policies, addresses }: Watches & Keys,
-  { leadership }: Peers,
+  { leadership, roster }: Peers,
   { heartbeat, webhookWatch, webhookWriter }: Registration,
 ): Pick<Replica, 'canary' | 'describePolicies'> {
   const { client, clock, logger, sleep, config, metrics, failures, memories } = context;
@@ -358,6 +358,7 @@ function addChecks(
     readiness,
     sync,
     events,
+    roster,
     onChange,
   });
   const turnOff = new TurnOffWatch({ ...common, controls, serverTime, webhookWatch, heartbeat, onChange });

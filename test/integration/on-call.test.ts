@@ -55,6 +55,39 @@ test(
     expect(resumed.stdout).toContain('Partly protected: 1 lock can be stolen.');
     expect(await installation.steal('default', lock)).toContain('denied the request');
 
+    for (const reason of ['first', 'second'])
+      expect(await runAs('on-call', 'suspend', '-n', 'default', `--reason=${reason}`)).toMatchObject({
+        code: 0,
+      });
+    expect(await installation.steal('default', lock)).toBeNull();
+    // Whoever may not list RoleBindings, like the group in 0.10.0, learns of it from the replicas.
+    const setVerbs = (verbs: string) =>
+      installation.shell(
+        `kubectl -n lockwarden-system patch role lockwarden-on-call --type=json -p '[{"op":"replace","path":"/rules/0/verbs","value":${verbs}}]'`,
+      );
+    await setVerbs('["get"]');
+    await vi.waitFor(
+      async () =>
+        expect((await runAs('on-call', 'status')).stdout).toMatch(/default: suspended by alex.*second/su),
+      patience,
+    );
+    await setVerbs('["get","list","create","update","delete"]');
+    expect(await runAs('on-call', 'resume', '-n', 'default')).toMatchObject({ code: 0 });
+    expect(await installation.steal('default', lock)).toContain('denied the request');
+
+    const writes = {
+      '--as=alex --as-group=on-call': [
+        'delete rolebinding lockwarden',
+        'create rolebinding lockwarden-suspended.x --role=lockwarden-on-call --user=eve',
+      ],
+      '--as=system:serviceaccount:lockwarden-system:lockwarden': ['delete rolebinding lockwarden-on-call'],
+    };
+    for (const [user, commands] of Object.entries(writes))
+      for (const command of commands)
+        await expect(installation.shell(`kubectl -n lockwarden-system ${user} ${command}`)).rejects.toThrow(
+          'only the RoleBindings of suspensions',
+        );
+
     const asGroup = 'kubectl --as=alex --as-group=on-call get validatingwebhookconfiguration';
     for (const name of ['lockwarden', ''])
       await expect(installation.shell(`${asGroup} ${name}`)).rejects.toThrow('Forbidden');

@@ -105,10 +105,109 @@ test('while takeovers are rejected, every report says so', async () => {
   await replica().untilMetric('lockwarden_locks_by_protection', { state: 'Partial' }, (value) => value === 3);
 });
 
-test('suspend in the namespace of a lock changes nothing', async () => {
-  const { code, stderr } = await installation.lockwarden('suspend', '--reason', 'slip', '-n', 'closed');
-  expect([code, stderr]).toEqual([2, expect.stringContaining('installed in `lockwarden-system`')]);
+test.each([['suspend', '--reason=slip'], ['resume']])(
+  '%s with a misspelt namespace changes nothing',
+  async (...args) => {
+    const { code, stderr } = await installation.lockwarden(...args, '-n', 'clsoed');
+    expect([code, stderr]).toEqual([2, expect.stringContaining('`clsoed` does not exist')]);
+    expect(await installation.steal('closed', closed)).toContain('PrematureTakeover');
+  },
+);
+
+test('suspend -n stops a policy that fails closed and a fence, each in its namespace alone, and every report says so', async () => {
+  const suspended = await installation.lockwarden('suspend', '-n', 'closed', '--for=2h', '--reason=INC-43');
+  expect(suspended).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('Nothing rejects any more in closed') as string,
+  });
+  expect(await installation.steal('closed', closed)).toBeNull();
+  expect(await installation.steal('default', plain)).toContain('PrematureTakeover');
+  expect(await work(oldLeader)).toContain('NotTheHolder');
+
+  const { by, until } = await replica().untilLine(
+    'namespace suspended',
+    ({ namespace }) => namespace === 'closed',
+  );
+  const details = new RegExp(
+    `suspended\\s+by\\s+${String(by)}\\s.*until\\s+${String(until)}:\\s+.INC-43`,
+    'su',
+  );
+  const reports = [
+    ['status'],
+    ['status', '-n', 'closed'],
+    ['locks', '-A'],
+    ['locks', '-n', 'closed'],
+    ['explain', `lease/closed/${closed}`],
+  ];
+  for (const args of reports) expect((await installation.lockwarden(...args)).stdout).toMatch(details);
+  for (const args of [
+    ['status', '-n', 'default'],
+    ['explain', `lease/default/${plain}`],
+  ])
+    expect((await installation.lockwarden(...args)).stdout).not.toContain('INC-43');
+  expect(await status()).toMatchObject({
+    code: 0,
+    suspension: null,
+    suspendedNamespaces: [{ namespace: 'closed', by, reason: 'INC-43', until }],
+    protection: { answer: 'partly', isEnforced: false, locks: { Partial: 2, Suspended: 1 } },
+  });
+  expect((await status('-n', 'closed')).code).toBe(1);
+  expect(
+    JSON.stringify(await getObject(installation.cluster.client, '/api/v1/namespaces/closed/events')),
+  ).toMatch(details);
+  await untilCondition('Enforcing', 'False Suspended');
+  await replica().untilLine(
+    'lock write audited',
+    (line) => line['name'] === closed && line['dryRun'] === false,
+  );
+  expect(
+    await replica().metric('lockwarden_namespace_suspension_info', { suspended_namespace: 'closed' }),
+  ).toBe(1);
+
+  expect(await installation.lockwarden('suspend', '-n', oldLeader.name, '--reason=fence')).toMatchObject({
+    code: 0,
+  });
+  expect(await work(oldLeader)).toBeNull();
+  const whole = await installation.lockwarden('resume');
+  expect(whole).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('2 namespaces are suspended') as string,
+  });
+  for (const namespace of ['closed', oldLeader.name])
+    expect(await installation.lockwarden('resume', '-n', namespace)).toMatchObject({ code: 0 });
   expect(await installation.steal('closed', closed)).toContain('PrematureTakeover');
+  expect(await work(oldLeader)).toContain('NotTheHolder');
+});
+
+test('suspend -n works while all replicas are dead, and a new replica ends it when its time has passed', async () => {
+  await Namespace.create(installation.cluster.client, 'open');
+  const open = await installation.hold('open');
+  await installation.killReplicas();
+  const expectOnlySuspendedToPass = async (): Promise<void> => {
+    expect(await installation.steal('open', open)).toBeNull();
+    expect(await installation.steal('closed', closed)).toBeNull();
+    expect(await installation.steal('default', plain)).not.toBeNull();
+  };
+  await installation.shell(
+    'kubectl -n lockwarden-system create rolebinding lockwarden-suspended.open --role=lockwarden-suspended --serviceaccount=lockwarden-system:lockwarden-suspended.open',
+  );
+  expect(
+    await installation.lockwarden('suspend', '-n', 'closed', '--for=1s', '--reason=outage'),
+  ).toMatchObject({ code: 0 });
+  await expectOnlySuspendedToPass();
+  await installation.applyManifests();
+  await installation.untilRejected('default', plain, 'lockwarden is down');
+  await expectOnlySuspendedToPass();
+  expect((await installation.lockwarden('status')).stdout).toMatch(
+    /closed: suspended.*its\s+time\s+is\s+over/su,
+  );
+
+  await installation.replicas.start(1);
+  await installation.untilRejected('closed', closed, 'PrematureTakeover');
+  expect(await installation.steal('open', open)).toBeNull();
+  await installation.shell('kubectl delete lease --all -n open');
+  await replica().untilLine('canary proven');
+  expect(await installation.lockwarden('resume', '-n', 'open')).toMatchObject({ code: 0 });
 });
 
 test('suspend stops the webhook, a policy that fails closed and a fence, and every report says so', async () => {

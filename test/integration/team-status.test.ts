@@ -195,40 +195,25 @@ const floor = {
   floor: { enforcement: 'Deny' },
 };
 
-test('the recipe for an incident works under a floor and beside a team’s `Deny`, and can be undone', async () => {
-  const title = 'Make one namespace audit-only';
-  const [begin = '', setAside = '', end = '', restore = ''] = blocksOf(title, 'sh');
-  await writeFile(join(folder, 'incident.yaml'), blocksOf(title, 'yaml').join(''));
+test('a team is let through under a floor and beside its own `Deny`, but not by itself', async () => {
   await apply('floor', floor);
-  await apply('named', { match: { namespaces: ['team'], names: ['lock-1'] }, enforcement: 'Deny' });
-  await shell(begin);
-  await untilTheft('team', 'passes');
-  await untilTheft('default', 'is rejected');
-  await shell(end);
+  await apply('ours', { rules: [{ reason: 'PrematureTakeover', enforcement: 'Deny' }] }, 'team');
+  const [suspend = ''] = blocksOf('Let one team through', 'sh');
+  await expect(shell(`export KUBECONFIG='${kubeconfigOf('admin')}'\n${suspend}`)).rejects.toThrow(
+    'nothing was suspended',
+  );
   await untilTheft('team', 'is rejected');
 
-  const spec = {
-    match: { names: ['lock-1'] },
-    rules: [{ reason: 'PrematureTakeover', enforcement: 'Deny' }],
-  };
-  await apply('ours', { ...spec, message: 'older' }, 'team');
-  await shell('kubectl wait --for=condition=Ready lockpolicy/ours -n team --timeout=60s');
-  await shell(`{ ${begin} } 2>&1 | grep StillRejected`);
-  await shell(setAside);
-  // Pasting the step again saves the newer version, and loses nothing if there is none.
-  const path = await apply('ours', { ...spec, message: 'newer' }, 'team');
-  await shell(setAside);
-  await shell(setAside);
-  await untilTheft('team', 'passes');
+  await shell(suspend);
+  expect(await installation.steal('team', 'lock-1')).toBeNull();
   await untilTheft('default', 'is rejected');
-  expect((await status('cluster')).answer).toBe('0 Not protected: 2 locks of team, audit only.');
+  expect((await status('cluster')).answer).toMatch(
+    /^1 Not protected: the namespace team is suspended by .*INC-43/u,
+  );
+  expect((await status('admin')).answer).toMatch(/^1 Not protected: .*suspended/u);
 
-  await shell(end + restore);
-  await untilTheft('team', 'is rejected');
-  await untilTheft('default', 'is rejected');
-  expect((await installation.cluster.client.request({ method: 'GET', path })).body).toMatchObject({
-    spec: { ...spec, message: 'newer' },
-  });
+  await shell('lockwarden resume -n team');
+  expect(await installation.steal('team', 'lock-1')).toContain('PrematureTakeover');
 });
 
 test('the recipe for CI finds an exemption that a later floor cancels', async () => {

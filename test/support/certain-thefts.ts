@@ -23,14 +23,17 @@ const request = { operation: 'UPDATE', namespace: 'team', name: 'lock', userInfo
 export function isCertainTheft(
   before: JsonObject,
   after: JsonObject,
-  { condition } = byDefault,
+  { condition, unlessSuspended } = byDefault,
   more: object = {},
 ): boolean {
   const scope = {
     request: { ...request, ...more },
     oldObject: forCel(before),
     object: forCel(after),
-    isSuspended: false,
+    roleBindings: [],
   };
-  return meetsConditions({ matchConditions: [{ expression: condition }] }, scope);
+  return meetsConditions(
+    { matchConditions: [{ expression: condition }, { expression: unlessSuspended }] },
+    scope,
+  );
 }

@@ -4,6 +4,8 @@ import type { Sentences } from './explain.ts';
 const isSuspended =
   'Whether an administrator has suspended lockwarden, by creating the RoleBinding lockwarden-suspended.';
 
+const isSuspendedHere = `${isSuspended} The RoleBinding lockwarden-suspended.NAMESPACE does that for one namespace.`;
+
 const nothing =
   'Does nothing, because an annotation whose value is null is left out. The API server accepts no policy without a validation or an annotation, and the manifests install this one without validations, which the leader then adds.';
 
@@ -29,6 +31,8 @@ export const sentences: Sentences = {
 - The lock is not one that is taken early by design, and its holder has at most 512 characters.
 - The user is not Longhorn writing for a node, nor an API server, and the namespace is not OpenShift's.
 - lockwarden is not suspended, and its account still has its permissions.`,
+    'namespace-not-suspended':
+      'Selects every write, apart from a takeover that may be early, in a namespace that the RoleBinding lockwarden-suspended.NAMESPACE has suspended. The authorizer is asked last, so never about a renewal.',
   },
   'records.lockwarden.dev': {
     'not-a-plain-renewal': `Selects a write of a ConfigMap or Endpoints that has or had the leader annotation, apart from two kinds of update:
@@ -83,7 +87,7 @@ export const sentences: Sentences = {
     jumpsAhead:
       'Whether the write takes a covered lock, or someone other than the holder shortens or releases its lease.',
     isRefused: 'Whether it does so before the lease has expired, while lockwarden is down.',
-    isSuspended,
+    isSuspended: isSuspendedHere,
     isQuestion:
       'Whether this is the dry run that asks for the heartbeat. The condition selects nothing else in this namespace.',
     seenRenewTime: "The heartbeat's renew time in this API server's cache.",

@@ -81,8 +81,6 @@ rules:
       - update
   - apiGroups:
       - rbac.authorization.k8s.io
-    resourceNames:
-      - lockwarden-suspended
     resources:
       - rolebindings
     verbs:

@@ -69,15 +69,17 @@ async function readSetup(
 ): Promise<ReleaseSetup | null> {
   const exists = async (place: ObjectLocation<unknown>): Promise<boolean> =>
     (await readIfPermitted(client, place)).kind === 'found';
-  const [policies, isSuspended, hasRoleBinding] = await Promise.all([
+  const [policies, isClusterSuspended, isNamespaceSuspended, hasRoleBinding] = await Promise.all([
     loadPolicies({ client, namespace, ownNamespace }, { isOfOneNamespace: true }),
     exists(suspensionPlace(ownNamespace)),
+    exists(suspensionPlace(ownNamespace, namespace)),
     exists({ ...roleBindings, namespace, name: failoverClusterRoleName }),
   ]);
   if (policies.errors.length > 0) return null;
-  const obstacle = isSuspended
-    ? 'lockwarden is suspended'
-    : await nullOnKubeError(readReleaseStop(client, ownNamespace, namespace));
+  const obstacle =
+    isClusterSuspended || isNamespaceSuspended
+      ? 'lockwarden is suspended'
+      : await nullOnKubeError(readReleaseStop(client, ownNamespace, namespace));
   return {
     policies: policies.store,
     obstacle,

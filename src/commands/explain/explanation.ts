@@ -273,7 +273,12 @@ function explainGap(gap: ProtectionGap): ExplainedGap {
   return { ...gap, ...describeGap(gap) };
 }
 
-const causesOfUncheckedWrites: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
+const causesOfUncheckedWrites: readonly ProtectionGap['cause'][] = [
+  'Suspended',
+  'NamespaceSuspended',
+  'NotCalled',
+  'NotSent',
+];
 
 /** Each setting with its value and source. The list of rules shows `profile` and `enforcement`. */
 function valuesOf(effective: EffectivePolicy): readonly ExplainedValue[] {

@@ -4,6 +4,7 @@ import { remedyForReason } from '../../core/reasons.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { findBlockingFailure, describeFailure, worstFailureOf } from '../../webhook/replica/tasks.ts';
 import {
+  isSuspendedIn,
   protectionWhileDown,
   rejectsAtOnce,
   likeliestThiefOf,
@@ -82,9 +83,9 @@ export function explanationInputsIn(
     faults: [
       ...lockouts.map(({ message }) => `it has no leader: ${message}`),
       ...policyFaultsOf(store, lock, holding),
-      ...(fences?.length && own.state === 'Suspended'
+      ...(fences?.length && isSuspendedIn(own.installation, lock.namespace)
         ? [
-            'while lockwarden is suspended, a fence rejects only if it was printed by an earlier release, or for an installation in another namespace',
+            'during a suspension, a fence rejects only if it was printed by an earlier release, or for an installation in another namespace',
           ]
         : []),
       ...ignoredLabelsIn(snapshot, lock.namespace).map(({ message }) => message),

@@ -36,7 +36,7 @@ import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { needsTrial } from '../../inspect/cluster/checks/trial-verdict.ts';
 import { runTrials } from '../../inspect/cluster/reading/trials.ts';
 import { omitNamespaceFromAdvice } from '../../text/print/advice.ts';
-import { requireTeamNamespace } from './subject.ts';
+import { requireTeamNamespace } from './team-namespace.ts';
 import { clusterStatusOf, type StatusReport } from './report.ts';
 import { readSeenHeartbeats, readStandInWait, isStandInUnverified } from './stand-in-wait.ts';
 import { readTokenRepair } from '../../inspect/cluster/reading/read-token-repair.ts';

@@ -50,6 +50,7 @@ import {
   type InvalidPolicy,
   type LockoutPolicy,
 } from '../../inspect/cluster/checks/policy-problems.ts';
+import { namespaceSuspensionsIn } from '../../inspect/cluster/checks/suspended.ts';
 
 /** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
 export interface ClusterStatus {
@@ -88,6 +89,8 @@ export interface ClusterStatus {
   /** Where the manifests do not fit the cluster, without harm to the protection; absent if nothing is known. */
   readonly clusterNotes?: readonly string[];
   readonly suspension: Suspension | null;
+  /** The suspensions of single namespaces; absent if none is known. */
+  readonly suspendedNamespaces?: readonly Suspension[];
   readonly lockedOut: readonly LockedOutLock[];
   /** The latest writes of the past hour that ended an unexpired lease although no replica had allowed them. Newest first. */
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
@@ -171,6 +174,7 @@ export function clusterStatusOf(
   const { invalidFences = [] } = context;
   const team = snapshot.team?.namespace ?? null;
   const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, team);
+  const suspendedNamespaces = namespaceSuspensionsIn(snapshot);
   const openFloors = openFloorsIn(context.policies);
   const ignoredLabels = ignoredLabelsIn(snapshot, team);
   return {
@@ -189,6 +193,7 @@ export function clusterStatusOf(
     ...(objects.leftOver !== undefined && { leftOver: objects.leftOver }),
     ...(objects.account !== undefined && { account: objects.account }),
     suspension: own.suspension,
+    ...(suspendedNamespaces.length > 0 && { suspendedNamespaces }),
     lockedOut: assessment.lockedOut,
     bypasses: recentBypassesIn(snapshot).map((each) => ({
       lock: each.lock,

@@ -10,7 +10,7 @@ import { readStatus, readStatusWait, type StatusReading } from './read-status.ts
 import type { CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import { statusTable } from './table.ts';
-import { findSubject } from './subject.ts';
+import { findSubject } from '../cli/subject.ts';
 import { teamTable } from './team.ts';
 import { ownNamespaceOf, type OwnNamespaceFlags } from '../cli/own-namespace.ts';
 import { omitNamespaceFromAdvice } from '../../text/print/advice.ts';

@@ -19,6 +19,7 @@ import { celString } from '../../webhook/registration/cel.ts';
 import {
   hasSuspensionCheck,
   suspensionName,
+  suspensionNameFor,
   suspensionRbacRule,
 } from '../../webhook/registration/suspension.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
@@ -38,6 +39,7 @@ import { readNamespaceLoss } from '../../inspect/cluster/reading/own-namespace.t
 import { warningIfForbidden, forEachListed } from '../../inspect/cluster/reading/read.ts';
 import { deleteWebhookStep, type Step } from '../../core/step.ts';
 import type { Rejecter } from '../../inspect/cluster/checks/rejecter.ts';
+import type { SuspensionTarget } from './target.ts';
 import { formatStep } from '../../text/print/advice.ts';
 import type { TheftDryRunResult } from './probes.ts';
 import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
@@ -63,15 +65,27 @@ function adviseStep(step: Step, object: KubeObject | null): string {
   return `${beforeDeleting(ownerOf(object))}Run: ${formatStep(step)}`;
 }
 
+/** Words the remedy for a part of lockwarden, given the step that deletes it. */
+type Advise = (step: Step, object: KubeObject | null) => string;
+
+/** The remedy if the suspension of one namespace does not help. That of the cluster does less harm than a deletion, and is easier to undo. */
+const adviseWholeSuspension: Advise = () =>
+  `To suspend the whole cluster instead: ${formatStep(['lockwarden', 'suspend', '--reason', 'TEXT'])}`;
+
+function adviceFor({ namespace }: SuspensionTarget): Advise {
+  return namespace === undefined ? adviseStep : adviseWholeSuspension;
+}
+
 function describeRejections(
   results: readonly TheftDryRunResult[],
   configuration: WebhookConfiguration | null,
+  advise: Advise,
 ): readonly string[] {
   return Object.entries(explanations).flatMap(([rejecter, [why, step]]) => {
     const rejected = results.find(({ outcome }) => outcome === rejecter);
     return rejected === undefined
       ? []
-      : `${describeLock(rejected.lock)}: ${why}. ${adviseStep(step, configuration)}`;
+      : `${describeLock(rejected.lock)}: ${why}. ${advise(step, configuration)}`;
   });
 }
 
@@ -83,18 +97,19 @@ function describeRejections(
  */
 export async function findLeftovers(
   client: KubeClient,
-  ownNamespace: string,
+  target: SuspensionTarget,
   results: readonly TheftDryRunResult[],
 ): Promise<readonly string[]> {
   const configuration = foundOrNull(await readIfPermitted(client, webhookConfigurationPlace));
   const [authorizer, policies] = await Promise.all([
-    authorizerProblems(client, ownNamespace),
-    admissionPolicyProblems(client, ownNamespace),
+    authorizerProblems(client, target),
+    admissionPolicyProblems(client, target),
   ]);
-  const ofWebhook = [...authorizer, ...webhookProblems(configuration, ownNamespace)];
+  const advise = adviceFor(target);
+  const ofWebhook = [...authorizer, ...webhookProblems(configuration, target)];
   return [
-    ...describeRejections(results, configuration),
-    ...ofWebhook.map((why) => `${why}. ${adviseStep(deleteWebhookStep, configuration)}`),
+    ...describeRejections(results, configuration, advise),
+    ...ofWebhook.map((why) => `${why}. ${advise(deleteWebhookStep, configuration)}`),
     ...policies,
   ];
 }
@@ -125,14 +140,15 @@ export async function describeLeftOverEntry(
 }
 
 /** Asks whether the API server's authorizer sees the suspension's RoleBinding. Empty if it does, or if the user may not ask. */
-async function authorizerProblems(client: KubeClient, namespace: string): Promise<readonly string[]> {
+async function authorizerProblems(client: KubeClient, target: SuspensionTarget): Promise<readonly string[]> {
+  const { ownNamespace: namespace } = target;
   const {
     apiGroups: [group],
     resources: [resource],
     verbs: [verb],
   } = suspensionRbacRule;
   const spec = {
-    user: `system:serviceaccount:${namespace}:${suspensionName}`,
+    user: `system:serviceaccount:${namespace}:${suspensionNameFor(target.namespace)}`,
     groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`],
     resourceAttributes: { group, resource, verb, namespace },
   };
@@ -146,7 +162,7 @@ async function authorizerProblems(client: KubeClient, namespace: string): Promis
 
 function webhookProblems(
   configuration: WebhookConfiguration | null,
-  ownNamespace: string,
+  { ownNamespace, namespace }: SuspensionTarget,
 ): readonly string[] {
   const registered = selectorNamespaceOf(configuration) ?? ownNamespace;
   if (registered !== ownNamespace)
@@ -156,36 +172,49 @@ function webhookProblems(
   // A policy that fails closed also has entries that fail open. While the webhook is withdrawn, those have no check, and need none.
   const ignoring = (configuration?.webhooks ?? [])
     .filter(({ name = '', failurePolicy }) => name.startsWith('fail') && failurePolicy === 'Fail')
-    .filter((entry) => !hasSuspensionCheck(entry));
+    .filter((entry) => !hasSuspensionCheck(entry, namespace));
   return ignoring.length === 0
     ? []
-    : [`the webhook configuration ignores suspensions, and ${explanations['closed entry'][0]}`];
+    : [`the webhook configuration ignores this suspension, and ${explanations['closed entry'][0]}`];
 }
 
 /**
  * Finds the fences and stand-ins that reject writes and ignore the suspension. Lists all ValidatingAdmissionPolicies, because a
  * kustomization may have replaced the labels of fences and the stand-in, and added a prefix or suffix to their names.
  */
-async function admissionPolicyProblems(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
-  const ignoring = new Map<string, string>();
+async function admissionPolicyProblems(
+  client: KubeClient,
+  target: SuspensionTarget,
+): Promise<readonly string[]> {
+  const ignoring = new Map<string, AdmissionPolicy>();
   const bindings: AdmissionPolicyBinding[] = [];
   const lists = Promise.all([
     forEachListed(client, admissionPolicyBindings, ({ object }) => bindings.push(object)),
     forEachListed(client, admissionPolicies, ({ object: policy }) => {
-      const what = describePolicy(policy);
-      if (what !== null && ignoresSuspension(policy, ownNamespace))
-        ignoring.set(metadataNameOf(policy), what);
+      if (describePolicy(policy) !== null && ignoresSuspension(policy, target))
+        ignoring.set(metadataNameOf(policy), policy);
     }),
   ]);
   const unread = await warningIfForbidden('fences and the stand-in were not checked', lists);
   const rejecting = bindings.flatMap((binding) => {
-    const what = ignoring.get(binding.spec?.policyName ?? '');
+    const policy = ignoring.get(binding.spec?.policyName ?? '');
     const denies = binding.spec?.validationActions?.includes('Deny') === true;
-    return what !== undefined && denies
-      ? `${what} still rejects. ${adviseStep([...removeBinding, metadataNameOf(binding)], binding)}`
-      : [];
+    if (policy === undefined || !denies || !concerns(policy, binding, target)) return [];
+    const advise = isFencePolicy(policy) ? adviseStep : adviceFor(target);
+    return `${describePolicy(policy) ?? ''} still rejects. ${advise([...removeBinding, metadataNameOf(binding)], binding)}`;
   });
   return [...unread, ...rejecting];
+}
+
+/** Whether the suspension is meant to stop a policy. That of a namespace stops the fences of its locks, and the stand-in for them. */
+function concerns(
+  policy: AdmissionPolicy,
+  binding: AdmissionPolicyBinding,
+  { namespace }: SuspensionTarget,
+): boolean {
+  if (namespace === undefined) return true;
+  if (isFencePolicy(policy)) return binding.spec?.paramRef?.namespace === namespace;
+  return metadataNameOf(policy).includes(standInPolicyNames.locks);
 }
 
 /** Names an admission policy that ignores the suspension. Null if it is neither a fence nor the stand-in. */
@@ -196,9 +225,10 @@ function describePolicy(policy: AdmissionPolicy): string | null {
   return isStandIn ? 'the stand-in of an earlier release, or of another namespace,' : null;
 }
 
-function ignoresSuspension(policy: AdmissionPolicy, ownNamespace: string): boolean {
+function ignoresSuspension(policy: AdmissionPolicy, { ownNamespace, namespace }: SuspensionTarget): boolean {
   const asks = (policy.spec?.variables ?? []).some(
-    (variable) => hasSuspensionCheck(variable) && variable.expression?.includes(celString(ownNamespace)),
+    (variable) =>
+      hasSuspensionCheck(variable, namespace) && variable.expression?.includes(celString(ownNamespace)),
   );
   return (policy.spec?.validations ?? []).length > 0 && !asks;
 }

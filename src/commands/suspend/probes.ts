@@ -18,6 +18,7 @@ import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { rejecterOf, type Rejecter } from '../../inspect/cluster/checks/rejecter.ts';
 import { readServerTimeMs } from '../../inspect/cluster/reading/installation.ts';
+import type { SuspensionTarget } from './target.ts';
 import { warningIfForbidden, forEachListed } from '../../inspect/cluster/reading/read.ts';
 
 interface TheftDryRun {
@@ -44,19 +45,25 @@ const query = { dryRun: 'All', fieldManager: identity };
 /**
  * Chooses the thefts to try: takeovers of unexpired Leases, and creations of a Lease with a renew time in the past, which work even if no
  * lock exists.
+ * @param skipped the namespaces in which a dry run would prove nothing
  * @throws KubeError
  */
 export async function chooseTheftDryRuns(
   client: KubeClient,
   store: PolicyStore,
-  ownNamespace: string,
+  target: SuspensionTarget,
+  skipped: Pick<ReadonlySet<string>, 'has'> = new Set(),
 ): Promise<readonly TheftDryRun[]> {
   const nowMs = await readServerTimeMs(client);
   const byPolicies = new Map<EffectivePolicy, TheftDryRun>();
-  const listed = forEachListed(client, lockResources.Lease, ({ namespace, name, object }) => {
+  const leases = {
+    ...lockResources.Lease,
+    ...(target.namespace !== undefined && { namespace: target.namespace }),
+  };
+  const listed = forEachListed(client, leases, ({ namespace, name, object }) => {
     const lock = { kind: 'Lease', namespace, name } as const;
     const effective = store.effectiveFor(lock);
-    if (effective === null || byPolicies.has(effective)) return;
+    if (effective === null || byPolicies.has(effective) || skipped.has(namespace)) return;
     const state = readLock('Lease', object);
     const isLive =
       expiryOf(state, null, oneSecondIntervalFrom(nowMs), effective.settings.toleranceMs).verdict === 'live';
@@ -65,12 +72,20 @@ export async function chooseTheftDryRuns(
       byPolicies.set(effective, takeover(lock, nowMs));
   });
   await warningIfForbidden('', listed);
-  const closed = classifyNamespaces(store, ['Lease'], ownNamespace).special.filter(
-    ({ failurePolicy }) => failurePolicy === 'Fail',
-  );
-  const namespaces = new Set(['default', ...closed.flatMap(({ namespaces }) => namespaces.slice(0, 1))]);
-  const creations = [...namespaces].map((namespace) => staleCreation(namespace, store));
+  const namespaces = namespacesForCreations(store, target).filter((each) => !skipped.has(each));
+  const creations = namespaces.map((namespace) => staleCreation(namespace, store));
   return [...[...byPolicies.values()].slice(0, takeoversMax), ...creations];
+}
+
+/** The team's namespace. For the cluster, `default` and one namespace for each webhook that fails closed. */
+function namespacesForCreations(
+  store: PolicyStore,
+  { ownNamespace, namespace }: SuspensionTarget,
+): readonly string[] {
+  if (namespace !== undefined) return [namespace];
+  const { special } = classifyNamespaces(store, ['Lease'], ownNamespace);
+  const closed = special.filter(({ failurePolicy }) => failurePolicy === 'Fail');
+  return [...new Set(['default', ...closed.flatMap(({ namespaces }) => namespaces.slice(0, 1))])];
 }
 
 function rejectsTakeovers(target: TheftTarget, { settings }: EffectivePolicy): boolean {

@@ -1,19 +1,25 @@
-/** `lockwarden suspend`: turns off all rejections in an emergency, and confirms that with dry runs. */
+/** `lockwarden suspend`: turns off the rejections in the cluster or in one namespace, and confirms that with dry runs. */
 import { usageError } from '../../runtime/errors.ts';
-import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
 import { describeLeftOverEntry } from './leftovers.ts';
-import { verifySuspension, recordSuspensionEvent, storeSuspension } from './suspension.ts';
-import { describeSuspension, suspensionTextLengthMax } from '../../webhook/judge/suspension.ts';
+import { verifySuspension, recordSuspensionEvents, storeSuspension } from './suspension.ts';
+import {
+  describeSuspension,
+  resumeStep,
+  suspensionTextLengthMax,
+  whatIsSuspended,
+} from '../../webhook/judge/suspension.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
-import { shellStep } from '../../text/print/advice.ts';
+import { formatStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
-import { ownNamespaceOf } from '../cli/own-namespace.ts';
+import { findTarget, requireTargetNamespace } from './target.ts';
+import { ownNamespaceOf, type OwnNamespaceFlags } from '../cli/own-namespace.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
 
-interface SuspendOptions extends KubeconfigFlags {
-  /** lockwarden's own namespace. */
+interface SuspendOptions extends OwnNamespaceFlags {
+  /** lockwarden's own namespace, or a team's. */
   readonly namespace: string;
   readonly reason: string;
   readonly for?: string;
@@ -27,25 +33,29 @@ const lineMax = 1_024;
 export async function runSuspendCommand(options: SuspendOptions, io: CommandIo): Promise<number> {
   const reason = parseReason(options.reason);
   const forMs = options.for === undefined ? null : parseForFlagMs(options.for);
-  const namespace = await ownNamespaceOf(options, options.namespace);
+  const named = await ownNamespaceOf(options, options.namespace);
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
   return withKubeClient(kubeconfigOf(options), async (client) => {
-    const suspension = await storeSuspension(client, namespace, reason, forMs);
-    say(`lockwarden is ${describeSuspension(suspension)}`);
-    const { problems, passed } = await verifySuspension(client, namespace, io);
-    await recordSuspensionEvent(client, namespace, suspension);
+    const target = await findTarget(client, named, options, io);
+    await requireTargetNamespace(client, target);
+    const suspension = await storeSuspension(client, target, reason, forMs);
+    say(`${whatIsSuspended(target)} is ${describeSuspension(suspension)}`);
+    const { problems, passed } = await verifySuspension(client, target, io);
+    await recordSuspensionEvents(client, target.ownNamespace, suspension);
     for (const problem of problems) say(`But ${problem}`);
-    if (problems.length === 0) say(`Nothing rejects any more: ${countWithNoun(passed, 'dry run')} passed.`);
-    const leftOver = await nullOnKubeError(describeLeftOverEntry(client, namespace));
+    const where = target.namespace === undefined ? '' : ` in ${target.namespace}`;
+    if (problems.length === 0)
+      say(`Nothing rejects any more${where}: ${countWithNoun(passed, 'dry run')} passed.`);
+    const leftOver = await nullOnKubeError(describeLeftOverEntry(client, target.ownNamespace));
     if (leftOver !== null) say(problems.length === 0 ? `Before you resume: ${leftOver}` : leftOver);
-    say(`To end the suspension: ${shellStep`lockwarden resume`}`);
+    say(`To end the suspension: ${formatStep(resumeStep(target))}`);
     return problems.length === 0 ? 0 : exitCodeForFindings;
   });
 }
 
 function parseReason(text: string): string {
   const reason = text.trim();
-  if (reason === '') throw usageError('--reason is empty: say why lockwarden is suspended');
+  if (reason === '') throw usageError('--reason is empty: say why you suspend');
   if (reason.length > suspensionTextLengthMax)
     throw usageError(`--reason has more than ${suspensionTextLengthMax} characters`);
   return reason;

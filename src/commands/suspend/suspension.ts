@@ -8,7 +8,8 @@ import type { MonotonicClock } from '../../runtime/ports.ts';
 import { describeLock } from '../../core/lock.ts';
 import {
   readSuspension,
-  suspensionEvent,
+  suspensionEvents,
+  suspensionIn,
   suspensionRoleBinding,
   suspensionPlace,
   suspensionRole,
@@ -16,12 +17,13 @@ import {
 } from '../../webhook/judge/suspension.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { readServerTimeMs } from '../../inspect/cluster/reading/installation.ts';
-import { requireOwnNamespace } from '../../inspect/cluster/reading/own-namespace.ts';
 import { readPolicies } from '../../inspect/cluster/reading/policies.ts';
 import { readHealthSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
 import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { describeLeftOverEntry, describeWayOut, findLeftovers } from './leftovers.ts';
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
+import type { EventContent } from '../../kube-client/event.ts';
+import type { SuspensionTarget } from './target.ts';
 import { createEvent } from '../../kube-client/event-recorder.ts';
 
 /** LIMIT: the documented maximum for a suspension to take effect. Replicas and the API servers' RBAC caches usually need a tenth of it. */
@@ -34,22 +36,18 @@ const retryMs = 200;
  */
 export async function storeSuspension(
   client: KubeClient,
-  namespace: string,
+  { ownNamespace, namespace }: SuspensionTarget,
   reason: string,
   forMs: number | null,
 ): Promise<Suspension> {
-  const [by, nowMs] = await Promise.all([
-    readOwnUsername(client),
-    readServerTimeMs(client),
-    requireOwnNamespace(client, namespace),
-  ]);
+  const [by, nowMs] = await Promise.all([readOwnUsername(client), readServerTimeMs(client)]);
   // The stored time has whole seconds, so the end is rounded up.
   const until = forMs === null ? null : formatRfc3339Seconds(nowMs + forMs + 999);
-  const place = suspensionPlace(namespace);
-  const body = suspensionRoleBinding(namespace, { by, reason, until });
+  const place = suspensionPlace(ownNamespace, namespace);
+  const body = suspensionRoleBinding(ownNamespace, { namespace, by, reason, until });
   try {
     // The Role is missing if lockwarden was installed without its manifests.
-    await create(client, { ...roles, namespace }, suspensionRole).catch(
+    await create(client, { ...roles, namespace: ownNamespace }, suspensionRole).catch(
       nullOnErrorKind('already-exists', 'forbidden'),
     );
     const created = await create(client, place, body).catch(nullOnErrorKind('already-exists'));
@@ -58,12 +56,12 @@ export async function storeSuspension(
     if (!isKubeError(error, 'forbidden', 'not-found')) throw error;
     const leftOver =
       (await nullOnKubeError(describeWayOut(client))) ??
-      (await nullOnKubeError(describeLeftOverEntry(client, namespace)));
+      (await nullOnKubeError(describeLeftOverEntry(client, ownNamespace)));
     const advice = leftOver === null ? '' : `. ${leftOver}`;
     // A namespace that is being deleted forbids new objects.
     if (error.kind === 'forbidden')
       throw new KubeError('forbidden', `nothing was suspended: ${describeDenial(error)}${advice}`);
-    const why = `the namespace \`${namespace}\` does not exist${advice || '; if it runs in another, name that with -n'}`;
+    const why = `the namespace \`${ownNamespace}\` does not exist${advice || '; if it runs in another, name that in the variable LOCKWARDEN_NAMESPACE'}`;
     throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
   }
 }
@@ -87,17 +85,17 @@ interface SuspensionCheck {
  */
 export async function verifySuspension(
   client: KubeClient,
-  namespace: string,
+  target: SuspensionTarget,
   { clock, sleep }: { readonly clock: MonotonicClock; readonly sleep: (ms: number) => Promise<unknown> },
 ): Promise<SuspensionCheck> {
   const deadline = clock.monotonicMs() + settleMs;
   try {
-    const { store } = await readPolicies(client, null, namespace);
-    const probes = await chooseTheftDryRuns(client, store, namespace);
+    const { store } = await readPolicies(client, target.namespace ?? null, target.ownNamespace);
+    const probes = await chooseTheftDryRuns(client, store, target);
     for (;;) {
       const isLast = clock.monotonicMs() >= deadline;
       const results = await sendTheftDryRuns(client, probes);
-      const leftovers = await findLeftovers(client, namespace, results);
+      const leftovers = await findLeftovers(client, target, results);
       const passed = results.filter(({ outcome }) => outcome === 'passed').length;
       if (isLast || leftovers.length === 0)
         return { problems: [...leftovers, ...unchecked(results)], passed };
@@ -115,28 +113,32 @@ function unchecked(results: readonly TheftDryRunResult[]): readonly string[] {
 }
 
 /**
- * Records an Event about the suspension. Replicas record an Event too, but perhaps none is running. A failure is ignored, because the
- * suspension does not depend on it.
+ * Records the Events about the suspension. Replicas record them too, but perhaps none is running. A failure is ignored, because the
+ * suspension does not depend on them.
  */
-export async function recordSuspensionEvent(
+export async function recordSuspensionEvents(
   client: KubeClient,
-  namespace: string,
+  ownNamespace: string,
   suspension: Suspension,
 ): Promise<void> {
-  const content = suspensionEvent(namespace, suspension);
-  await readServerTimeMs(client)
-    .then((atMs) => createEvent(client, content, atMs, 'lockwarden-suspend'))
-    .catch(() => undefined);
+  const record = async (content: EventContent) =>
+    createEvent(client, content, await readServerTimeMs(client), 'lockwarden-suspend');
+  await Promise.allSettled(suspensionEvents(ownNamespace, suspension, 'begun').map(record));
 }
 
 /**
  * Deletes the suspension's RoleBinding, and resolves to whether there was one.
- * @throws KubeError, LockwardenError
+ * @throws KubeError
  */
-export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
-  await requireOwnNamespace(client, namespace);
+export async function endSuspension(
+  client: KubeClient,
+  { ownNamespace, namespace }: SuspensionTarget,
+): Promise<boolean> {
   try {
-    return (await remove(client, suspensionPlace(namespace)).catch(nullOnErrorKind('not-found'))) !== null;
+    return (
+      (await remove(client, suspensionPlace(ownNamespace, namespace)).catch(nullOnErrorKind('not-found'))) !==
+      null
+    );
   } catch (error) {
     throw isKubeError(error, 'forbidden')
       ? new KubeError('forbidden', `nothing was resumed: ${describeDenial(error)}`)
@@ -150,14 +152,16 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
  * @throws KubeError
  */
 export async function readResumeWait(scope: ReadScope): Promise<string | null> {
-  const { client, ownNamespace: namespace } = scope;
-  const { store } = await readPolicies(client, null, namespace);
-  const { obstacle, suspension } = (await readHealthSnapshot(scope)).own;
-  if (suspension !== null) return `the end of a new suspension by ${suspension.by}`;
+  const { client, ownNamespace, namespace } = scope;
+  const { store } = await readPolicies(client, namespace, ownNamespace);
+  const { obstacle, suspension, installation } = (await readHealthSnapshot(scope)).own;
+  const { suspendedNamespaces = new Map<string, Suspension>() } = installation;
+  const other = suspensionIn({ suspension, suspendedNamespaces }, namespace ?? '');
+  if (other !== null) return `the end of a new suspension by ${other.by}`;
   if (obstacle !== null) return obstacle.kind === 'NotInstalled' ? null : obstacle.awaited;
-  const thefts = (await chooseTheftDryRuns(client, store, namespace)).filter(
-    ({ isViolation }) => isViolation,
-  );
+  const target = { ownNamespace, namespace: namespace ?? undefined };
+  const dryRuns = await chooseTheftDryRuns(client, store, target, suspendedNamespaces);
+  const thefts = dryRuns.filter(({ isViolation }) => isViolation);
   const results = await sendTheftDryRuns(client, thefts);
   const [first] = results;
   // One rejected dry run proves that the suspension has ended. The others may have passed because the user is exempt.

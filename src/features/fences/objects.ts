@@ -15,7 +15,8 @@ import {
   admissionMetadataOf,
   selectNamespaces,
 } from '../../webhook/registration/admission-objects.ts';
-import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
+import { celString } from '../../webhook/registration/cel.ts';
+import { isSuspendedCel, withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { describeFence, fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
 import { isStandbyWriteCel, fenceVariables } from './expressions.ts';
@@ -49,14 +50,15 @@ export function isFencePolicy(policy: AdmissionPolicy): boolean {
 
 /**
  * Builds a fence's admission policy, followed by its bindings. Equal fences give equal objects. They reject nobody while the installation
- * in `ownNamespace` is suspended, or while the lock has the renew time `expiredRenewal`, whose lease is known to have expired.
+ * in `ownNamespace` is suspended for the lock's namespace, or while the lock has the renew time `expiredRenewal`, whose lease is known to have expired.
  */
 export function fenceObjects(
   fence: LockFence,
   ownNamespace: string,
   expiredRenewal?: string,
 ): readonly AdmissionObject[] {
-  return [withSuspensionCheck(policyOf(fence, expiredRenewal), ownNamespace), ...bindingsOf(fence)];
+  const isSuspended = isSuspendedCel(ownNamespace, celString(fence.namespace));
+  return [withSuspensionCheck(policyOf(fence, expiredRenewal), isSuspended), ...bindingsOf(fence)];
 }
 
 const validation: AdmissionPolicyValidation = {

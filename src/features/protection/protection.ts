@@ -18,6 +18,7 @@ import {
   taskTraitsOf,
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
+import { describeSuspension, type NamespaceSuspensions } from '../../webhook/judge/suspension.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { holderCharactersMax } from '../stand-in/provable-thefts.ts';
 import type { TheftSettings } from '../stand-in/theft-table.ts';
@@ -58,7 +59,7 @@ export const protectionStates = {
   Partial: ['partly protected', 'an early takeover is rejected, but a theft in two steps passes'],
   WarningOnly: ['warning only', 'a theft passes with a warning'],
   AuditOnly: ['audit only', 'a theft passes, and is recorded'],
-  Suspended: ['suspended', 'a theft passes until lockwarden is resumed'],
+  Suspended: ['suspended', 'a theft passes until the suspension ends'],
   StandInOnly: [
     'stand-in only',
     'the API server rejects an early takeover by itself, but a theft in two steps can pass',
@@ -85,7 +86,9 @@ export interface InstallationState {
   readonly webhook: 'called' | 'silent' | 'absent';
   /** Whether some calls may reach a replica although the webhook is not proven to work, as through another API server. */
   readonly isPartlyCalled?: boolean;
+  /** Whether the whole cluster is suspended. */
   readonly isSuspended: boolean;
+  readonly suspendedNamespaces?: NamespaceSuspensions | undefined;
   /** When the webhook was registered, in Unix milliseconds. */
   readonly installedAtMs?: number;
   /** The failure policy of the webhooks that select a lock. Null if none does. */
@@ -107,6 +110,21 @@ export interface InstallationState {
   readonly failures?: readonly ReplicaTaskFailure[];
 }
 
+export function isSuspendedIn(installation: InstallationState, namespace: string): boolean {
+  return suspensionGapIn(installation, namespace) !== null;
+}
+
+/** The cause of the gap that a suspension leaves in a namespace. Null if it is not suspended. */
+function suspensionGapIn(
+  installation: InstallationState,
+  namespace: string,
+): Omit<ProtectionGap, 'ways'> | null {
+  if (installation.isSuspended) return { cause: 'Suspended', subjects: [] };
+  const suspension = installation.suspendedNamespaces?.get(namespace);
+  if (suspension === undefined) return null;
+  return { cause: 'NamespaceSuspended', subjects: [namespace, describeSuspension(suspension)] };
+}
+
 export interface Protection {
   readonly state: ProtectionState;
   /** The thefts that would pass, by cause. All others are rejected. */
@@ -126,8 +144,11 @@ export function protectionOf(
     state,
     gaps: [{ cause, ways: theftMethodsFor(target.lock), subjects: [] }],
   });
-  if (installation.isSuspended)
-    return settings ? openToAll('Suspended', 'Suspended') : openToAll('Nothing', 'NotGuarded');
+  const suspended = suspensionGapIn(installation, target.lock.namespace);
+  if (suspended !== null) {
+    if (settings === null) return openToAll('Nothing', 'NotGuarded');
+    return { state: 'Suspended', gaps: [{ ...suspended, ways: theftMethodsFor(target.lock) }] };
+  }
   if (installation.webhook === 'called') {
     if (settings === null) return openToAll('Nothing', 'NotGuarded');
     if (installation.failurePolicyFor(target.lock) === null) return openToAll('Nothing', 'NotSent');
@@ -352,7 +373,8 @@ export function protectionWhileDown(
     ways: ['Take'],
     subjects,
   });
-  if (installation.isSuspended) return { by: 'Nothing', gap: gap('Suspended') };
+  const suspended = suspensionGapIn(installation, target.lock.namespace);
+  if (suspended !== null) return { by: 'Nothing', gap: gap(suspended.cause, suspended.subjects) };
   // Updates of a lock without managedFields always fail open, because the match conditions cannot recognise its renewals.
   const failsClosed = installation.failurePolicyFor(target.lock) === 'Fail';
   if (failsClosed)

@@ -15,7 +15,11 @@ import type {
   ResourceRule,
   AdmissionPolicyValidation,
 } from '../../kube-client/objects.ts';
-import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
+import {
+  isClusterSuspendedCel,
+  isSuspendedCel,
+  withSuspensionCheck,
+} from '../../webhook/registration/suspension.ts';
 import type { SpecClauseId } from '../../core/clauses.ts';
 import { controlPlaneDeleters } from '../../core/holder/identity.ts';
 import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
@@ -81,9 +85,10 @@ function filledPolicies(options: StandInOptions): readonly AdmissionPolicy[] {
     locks: lockPolicy(options),
     heartbeat: heartbeatPolicy(options),
   });
+  const forLocks = withSuspensionCheck(locks, isSuspendedCel(ownNamespace, 'request.namespace'));
   return [
-    withHeartbeatAnswer(withSuspensionCheck(locks, ownNamespace), ownNamespace),
-    withSuspensionCheck(heartbeat, ownNamespace),
+    withHeartbeatAnswer(forLocks, ownNamespace),
+    withSuspensionCheck(heartbeat, isClusterSuspendedCel(ownNamespace)),
   ];
 }
 

@@ -20,9 +20,9 @@ import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { all, celList, celString, not } from '../../webhook/registration/cel.ts';
 import { oldLeaseCel } from '../../webhook/registration/lease-cel.ts';
-import { isSuspendedCel } from '../../webhook/registration/suspension.ts';
+import { isClusterSuspendedCel, isNamespaceSuspendedCel } from '../../webhook/registration/suspension.ts';
 import type { ProvableThefts } from '../../webhook/registration/webhook-configuration.ts';
-import { earlyTakeoverCel } from './expressions.ts';
+import { earlyTakeoverCel, mayBeEarlyTakeoverCel } from './expressions.ts';
 import { isClusterPolicy } from './floors.ts';
 import { policyAffectsStandIn } from './mildest-policy.ts';
 import { sortedUnion, type StandInCoverage, type StandInScope, type StandInSettings } from './scope.ts';
@@ -84,13 +84,20 @@ export function provableTheftsOf(
     ...ordinaryWriterTerms,
     // A selector lists these namespaces only once a replica has seen them.
     not(`request.namespace.startsWith(${celString(openShiftNamespacePrefix)})`),
-    not(isSuspendedCel(ownNamespace)),
+    not(isClusterSuspendedCel(ownNamespace)),
     ...installedTerms(installation),
   );
   const ofSystem = scope.classes.flatMap(({ namespaces }) => namespaces.filter(isExcludedNamespace));
   const leftOut = sortedUnion([scope.unguarded, excludedNamespaces, ofSystem, unlisted]);
   if (celList(leftOut).length > leftOutCharactersMax) return null;
-  return { condition, leftOut, ...(scope.others && { defaults: `${defaults} ${clockSkewMs}` }) };
+  const isSuspended = isNamespaceSuspendedCel(ownNamespace, 'request.namespace');
+  const unlessSuspended = not(all(mayBeEarlyTakeoverCel, isSuspended));
+  return {
+    condition,
+    unlessSuspended,
+    leftOut,
+    ...(scope.others && { defaults: `${defaults} ${clockSkewMs}` }),
+  };
 }
 
 /** The settings that the condition has for a lock, unless its namespace is left out. */

@@ -37,7 +37,7 @@ export const celEnvironment = new Environment({
     (a: Optional, b: Optional) => a.orValue(null) === b.orValue(null),
   );
 
-/** The `authorizer` call that checks for a suspension. Offline there is no authorizer, so the variable `isSuspended` replaces it. */
+/** The `authorizer` calls that check for a suspension. Offline there is no authorizer, so the variable `isSuspended` replaces them. */
 export const suspensionCheckPattern = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
 
 const programs = new Map<string, (variables: JsonObject) => unknown>();

@@ -1,13 +1,19 @@
 /**
- * While lockwarden is suspended, it rejects nothing. This file has the RoleBinding that stores a suspension, and its effect on decisions.
- * Pure.
+ * While lockwarden is suspended, it rejects nothing: in the whole cluster, or in one namespace. This file has the RoleBinding that stores a
+ * suspension, and its effect on decisions. Pure.
  */
 import type { EventContent } from '../../kube-client/event.ts';
 import type { Role, RoleBinding } from '../../kube-client/objects.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { roleBindings } from '../../kube-client/resources.ts';
-import { suspensionName, suspensionRbacRule } from '../registration/suspension.ts';
+import {
+  namespaceSuspendedBy,
+  suspensionName,
+  suspensionNameFor,
+  suspensionRbacRule,
+} from '../registration/suspension.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
+import type { Step } from '../../core/step.ts';
 import type { Settings } from '../../core/settings.ts';
 import { parseTimestampMs, formatMetaV1Time } from '../../core/locks/recorded-time.ts';
 import { printable } from '../../text/print/text.ts';
@@ -17,6 +23,8 @@ import { printable } from '../../text/print/text.ts';
  * `2026-01-02T03:04:05Z`.
  */
 export interface Suspension {
+  /** The one namespace that is suspended. Absent if the whole cluster is. */
+  readonly namespace?: string | undefined;
   /** Who suspended lockwarden, as far as the RoleBinding says. */
   readonly by: string;
   readonly reason: string;
@@ -24,7 +32,31 @@ export interface Suspension {
   /** When the suspension ends, or null if it lasts until `lockwarden resume`. */
   readonly until: string | null;
   /** The text of the annotation for `until`, if it is no time. `until` is then null. */
-  readonly unreadableUntil?: string;
+  readonly unreadableUntil?: string | undefined;
+}
+
+/** The suspensions of single namespaces, by namespace. */
+export type NamespaceSuspensions = ReadonlyMap<string, Suspension>;
+
+export function byNamespace(suspensions: readonly Suspension[]): NamespaceSuspensions {
+  return new Map(
+    suspensions.flatMap((each) => (each.namespace === undefined ? [] : [[each.namespace, each]])),
+  );
+}
+
+/** The suspensions that are in force. */
+export interface Suspensions {
+  /** That of the whole cluster. */
+  readonly suspension: Suspension | null;
+  readonly suspendedNamespaces: NamespaceSuspensions;
+}
+
+/** The suspension that lets a namespace's writes pass: that of the cluster, or its own. */
+export function suspensionIn(
+  { suspension, suspendedNamespaces }: Suspensions,
+  namespace: string,
+): Suspension | null {
+  return suspension ?? suspendedNamespaces.get(namespace) ?? null;
 }
 
 const rbac = 'rbac.authorization.k8s.io';
@@ -38,8 +70,14 @@ const unreadableUntilLengthMax = 40;
 
 const bindingType = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
 
-export function suspensionPlace(namespace: string): ObjectLocation<RoleBinding> {
-  return { ...roleBindings, namespace, name: suspensionName };
+/** Where the suspension of a namespace is stored, or else that of the cluster. */
+export function suspensionPlace(ownNamespace: string, namespace?: string): ObjectLocation<RoleBinding> {
+  return { ...roleBindings, namespace: ownNamespace, name: suspensionNameFor(namespace) };
+}
+
+export function isSuspensionBinding({ metadata }: RoleBinding): boolean {
+  const name = metadata?.name ?? '';
+  return name === suspensionName || namespaceSuspendedBy(name) !== undefined;
 }
 
 /** The Role that a suspension binds. The manifests install it, and it has no effect until it is bound. */
@@ -54,8 +92,9 @@ export const suspensionRole: Role = {
  */
 export function suspensionRoleBinding(
   ownNamespace: string,
-  { by, reason, until }: Omit<Suspension, 'since'>,
+  { namespace, by, reason, until }: Omit<Suspension, 'since'>,
 ): RoleBinding {
+  const name = suspensionNameFor(namespace);
   const annotations = {
     [keys.by]: by,
     [keys.reason]: reason,
@@ -63,23 +102,27 @@ export function suspensionRoleBinding(
   };
   return {
     ...bindingType,
-    metadata: { name: suspensionName, namespace: ownNamespace, annotations },
+    metadata: { name, namespace: ownNamespace, annotations },
     roleRef: { apiGroup: rbac, kind: 'Role', name: suspensionName },
-    subjects: [{ kind: 'ServiceAccount', name: suspensionName, namespace: ownNamespace }],
+    subjects: [{ kind: 'ServiceAccount', name, namespace: ownNamespace }],
   };
 }
 
 /**
- * Reads a suspension from its RoleBinding. Any RoleBinding of that name suspends, whatever its annotations are, because it may have been
+ * Reads a suspension from its RoleBinding. Any RoleBinding with such a name suspends, whatever its annotations are, because it may have been
  * typed in a hurry.
  */
 export function readSuspension({ metadata }: RoleBinding): Suspension {
   const annotation = (key: string): string => metadata?.annotations?.[key] ?? '';
-  const manager = metadata?.managedFields?.[0]?.manager ?? '';
+  // The API server writes `unknown` for a request that names no field manager.
+  const manager = metadata?.managedFields?.[0]?.manager ?? 'unknown';
+  const somebody = manager === 'unknown' || manager === '' ? 'somebody' : `a user of ${manager}`;
   const untilMs = parseTimestampMs(annotation(keys.until));
   const isUntilUnreadable = untilMs === null && metadata?.annotations?.[keys.until] !== undefined;
+  const namespace = namespaceSuspendedBy(metadata?.name ?? '');
   return {
-    by: printable(annotation(keys.by) || `a user of ${manager || 'the cluster'}`, suspensionTextLengthMax),
+    ...(namespace !== undefined && { namespace }),
+    by: printable(annotation(keys.by) || somebody, suspensionTextLengthMax),
     reason: printable(annotation(keys.reason) || 'no reason given', suspensionTextLengthMax),
     since: metadata?.creationTimestamp ?? '',
     until: untilMs === null ? null : formatMetaV1Time(untilMs),
@@ -87,6 +130,16 @@ export function readSuspension({ metadata }: RoleBinding): Suspension {
       unreadableUntil: printable(annotation(keys.until), unreadableUntilLengthMax),
     }),
   };
+}
+
+/** Names what a suspension is for, as the subject of a sentence. */
+export function whatIsSuspended({ namespace }: Pick<Suspension, 'namespace'>): string {
+  return namespace === undefined ? 'lockwarden' : `the namespace ${namespace}`;
+}
+
+/** The command that ends a suspension. */
+export function resumeStep({ namespace }: Pick<Suspension, 'namespace'>): Step {
+  return ['lockwarden', 'resume', ...(namespace === undefined ? [] : ['-n', namespace])];
 }
 
 export function describeSuspension(suspension: Suspension): string {
@@ -118,21 +171,29 @@ export function suspendedSettings(settings: Settings): Settings {
   return result;
 }
 
-/** The Event that announces a suspension, or its end if `suspension` is null. */
-export function suspensionEvent(ownNamespace: string, suspension: Suspension | null): EventContent {
-  const regarding = {
-    ...bindingType,
-    namespace: ownNamespace,
-    name: suspensionName,
-  };
-  if (suspension === null)
-    return {
-      regarding,
-      type: 'Normal',
-      reason: 'Resumed',
-      action: 'Resume',
-      note: 'the suspension has ended',
-    };
-  const note = `lockwarden is ${describeSuspension(suspension)}`;
-  return { regarding, type: 'Warning', reason: 'Suspended', action: 'Suspend', note };
+/**
+ * The Events that announce a suspension, or its end. That of one namespace is announced there too, because a team may not read
+ * lockwarden's Events.
+ */
+export function suspensionEvents(
+  ownNamespace: string,
+  suspension: Suspension,
+  change: 'begun' | 'ended',
+): readonly EventContent[] {
+  const { namespace } = suspension;
+  const ofBinding = { ...bindingType, namespace: ownNamespace, name: suspensionNameFor(namespace) };
+  const ofTeam =
+    namespace === undefined ? [] : [{ apiVersion: 'v1', kind: 'Namespace', namespace, name: namespace }];
+  const content = change === 'begun' ? announcementOf(suspension) : endOf(suspension);
+  return [ofBinding, ...ofTeam].map((regarding) => ({ regarding, ...content }));
+}
+
+function announcementOf(suspension: Suspension): Omit<EventContent, 'regarding'> {
+  const note = `${whatIsSuspended(suspension)} is ${describeSuspension(suspension)}`;
+  return { type: 'Warning', reason: 'Suspended', action: 'Suspend', note };
+}
+
+function endOf({ namespace }: Suspension): Omit<EventContent, 'regarding'> {
+  const note = `the suspension${namespace === undefined ? '' : ` of the namespace ${namespace}`} has ended`;
+  return { type: 'Normal', reason: 'Resumed', action: 'Resume', note };
 }

@@ -113,6 +113,15 @@ export class Metrics {
       'reason',
       'until',
     ),
+    /** The same for single namespaces. Only administrators can add a series. */
+    namespaceSuspension: this.registry.gauge(
+      'lockwarden_namespace_suspension_info',
+      'Who has suspended a namespace, why, and until when. It has one series for each suspended namespace.',
+      'suspended_namespace',
+      'user',
+      'reason',
+      'until',
+    ),
   };
 
   readonly canary = {

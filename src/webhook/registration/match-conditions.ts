@@ -2,7 +2,7 @@
  * The webhook's `matchConditions`: the CEL that decides which writes the API server sends to lockwarden.
  *
  * A webhook in front of every renewal can cost a healthy leader its lock when the webhook is slow or down. So the API server itself
- * recognises an ordinary renewal and lets it pass without a call, as it does every object that is not a lock. A webhook for locks has at
+ * recognises an ordinary renewal and lets it pass without a call, as it does every object that is not a lock. These webhooks have at
  * most one condition, because the API server evaluates all conditions before it uses any result. The test that excludes most writes comes
  * first, and the usual form of a renewal is tried before the general case. Field reads make up half of a condition's cost.
  *
@@ -29,7 +29,7 @@ import {
   isSameManagerCel,
   type OwnershipCel,
 } from './lease-cel.ts';
-import { isSuspendedCel } from './suspension.ts';
+import { isClusterSuspendedCel, isSuspendedCel } from './suspension.ts';
 
 /** An object that is known not to be a lock, so that its writes skip the webhook. */
 export interface NonLockObjectRef {
@@ -87,14 +87,14 @@ export const canaryMatchConditions: readonly NamedCel[] = [
 ];
 
 /**
- * The condition that keeps one of the canary's identities from the webhook during a suspension. A probe that arrives in spite of it also
+ * The condition that keeps one of the canary's identities from the webhook while the cluster is suspended. A probe that arrives in spite of it also
  * proves that lockwarden is not suspended, which saves reading the RoleBinding.
  */
 export function unlessSuspendedCondition(ownNamespace: string): NamedCel {
   const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryIdentities.unlessSuspended)}`;
   return {
     name: 'no-probe-while-suspended',
-    expression: any(isOther, not(isSuspendedCel(ownNamespace))),
+    expression: any(isOther, not(isClusterSuspendedCel(ownNamespace))),
   };
 }
 
@@ -109,7 +109,7 @@ export function lockMatchConditions(
   const withAnyClock =
     group === 'leases' ? leaseRenewalByAnyClock : any(recordRenewalByAnyClock, untouchedRecord);
   const renewals = { isPlain: all(isUpdateCel, plain), isAny: all(isUpdateCel, withAnyClock) };
-  const terms = termsByCondition(renewals, isSuspendedCel(ownNamespace))[name];
+  const terms = termsByCondition(renewals, isSuspendedCel(ownNamespace, 'request.namespace'))[name];
   if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
   if (notLocks.length > 0) terms.push(not(any(...notLocks.map(isRequestFor))));
   return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];

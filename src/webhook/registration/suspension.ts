@@ -3,15 +3,28 @@
  *
  * A suspension is a RoleBinding in lockwarden's namespace. It grants a permission that means nothing else, to a ServiceAccount that does
  * not exist. The CEL of lockwarden's webhooks and admission policies asks the authorizer for that permission, just before they would reject
- * a write.
+ * a write. The names of the RoleBinding and the ServiceAccount say whether the suspension is for the cluster, or for one namespace.
  */
 import type { AdmissionPolicy } from '../../kube-client/objects.ts';
 import { isAdmissionPolicy, type AdmissionObject } from './admission-paths.ts';
 import { apiGroup } from '../../policy/api.ts';
+import { isNamespaceName } from '../../core/names/object-name.ts';
 import { any, celString } from './cel.ts';
 
-/** The name of the RoleBinding that suspends lockwarden, and also of its Role and its ServiceAccount. */
+/** The name of the RoleBinding that suspends lockwarden in the whole cluster, of its ServiceAccount, and of the Role of all suspensions. */
 export const suspensionName = 'lockwarden-suspended';
+const namespacePrefix = `${suspensionName}.`;
+
+/** The name of a suspension's RoleBinding and ServiceAccount. Without a namespace, the suspension is for the whole cluster. */
+export function suspensionNameFor(namespace: string | undefined): string {
+  return namespace === undefined ? suspensionName : `${namespacePrefix}${namespace}`;
+}
+
+/** The namespace that a RoleBinding of this name suspends, if any. */
+export function namespaceSuspendedBy(bindingName: string): string | undefined {
+  const namespace = bindingName.slice(namespacePrefix.length);
+  return bindingName.startsWith(namespacePrefix) && isNamespaceName(namespace) ? namespace : undefined;
+}
 
 export const suspensionRbacRule = {
   apiGroups: [apiGroup],
@@ -20,20 +33,35 @@ export const suspensionRbacRule = {
 } as const;
 
 /**
- * The CEL that asks the authorizer whether lockwarden is suspended. The authorizer's reason must name the RoleBinding, or a cluster that
- * allows everything to all ServiceAccounts would always count as suspended.
+ * The CEL that asks the authorizer whether a ServiceAccount has the permission. The authorizer's reason must name the RoleBinding, or a
+ * cluster that allows everything to all ServiceAccounts would always count as suspended.
+ *
+ * LIMIT: each such question costs 350,000 of the 1,000,000 that an expression may cost, so no expression may have three.
  * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
  */
-export function isSuspendedCel(ownNamespace: string): string {
+function isBoundCel(ownNamespace: string, accountCel: string): string {
   const namespace = celString(ownNamespace);
-  const name = celString(suspensionName);
   const resource = `group(${celString(apiGroup)}).resource(${celString(suspensionRbacRule.resources[0])}).namespace(${namespace})`;
-  const answer = `authorizer.serviceAccount(${namespace}, ${name}).${resource}.check(${celString(suspensionRbacRule.verbs[0])})`;
-  return `[${answer}].exists(d, d.allowed() && d.reason().contains(${name}))`;
+  const answer = `authorizer.serviceAccount(${namespace}, ${accountCel}).${resource}.check(${celString(suspensionRbacRule.verbs[0])})`;
+  return `[${answer}].exists(d, d.allowed() && d.reason().contains(${celString(suspensionName)}))`;
 }
 
-/** Makes an admission policy reject nothing while lockwarden is suspended. A binding is returned unchanged. */
-export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNamespace: string): T {
+export function isClusterSuspendedCel(ownNamespace: string): string {
+  return isBoundCel(ownNamespace, celString(suspensionName));
+}
+
+/** The CEL for a suspension of the namespace that `namespaceCel` gives. */
+export function isNamespaceSuspendedCel(ownNamespace: string, namespaceCel: string): string {
+  return isBoundCel(ownNamespace, `${celString(namespacePrefix)} + ${namespaceCel}`);
+}
+
+/** The CEL for a suspension of the cluster, or of the namespace that `namespaceCel` gives. */
+export function isSuspendedCel(ownNamespace: string, namespaceCel: string): string {
+  return any(isClusterSuspendedCel(ownNamespace), isNamespaceSuspendedCel(ownNamespace, namespaceCel));
+}
+
+/** Makes an admission policy reject nothing while the CEL `isSuspended` holds. A binding is returned unchanged. */
+export function withSuspensionCheck<T extends AdmissionObject>(object: T, isSuspended: string): T {
   if (!isAdmissionPolicy(object)) return object;
   const { spec = {} }: AdmissionPolicy = object;
   const validations = (spec.validations ?? []).map((each) => ({
@@ -42,14 +70,19 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   }));
   if (validations.length === 0) return object;
   // Variables are evaluated on demand, so a write that passes anyway costs no call of the authorizer.
-  const isSuspended = { name: 'isSuspended', expression: isSuspendedCel(ownNamespace) };
+  const variable = { name: 'isSuspended', expression: isSuspended };
   return {
     ...object,
-    spec: { ...spec, variables: [...(spec.variables ?? []), isSuspended], validations },
+    spec: { ...spec, variables: [...(spec.variables ?? []), variable], validations },
   };
 }
 
-/** Whether an admission policy or a webhook stops during a suspension. One that a user has printed or edited may go on rejecting. */
-export function hasSuspensionCheck(object: unknown): boolean {
-  return JSON.stringify(object).includes(celString(suspensionName));
+/**
+ * Whether an admission policy or a webhook stops during a suspension of this namespace, or else of the cluster. One that a user has printed
+ * or edited may go on rejecting.
+ */
+export function hasSuspensionCheck(object: unknown, namespace?: string): boolean {
+  return JSON.stringify(object).includes(
+    celString(namespace === undefined ? suspensionName : namespacePrefix),
+  );
 }

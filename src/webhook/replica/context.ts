@@ -5,7 +5,7 @@ import type { EventRecorder } from '../../kube-client/event-recorder.ts';
 import { timerSleep, type Sleep } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ServeConfig } from './config.ts';
-import type { Suspension } from '../judge/suspension.ts';
+import type { NamespaceSuspensions, Suspension } from '../judge/suspension.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { isNodeLease } from '../../policy/built-in.ts';
 import type { Log } from '../log/logger.ts';
@@ -35,10 +35,14 @@ export interface ReplicaDependencies {
   readonly nowMs: () => number;
   /** Whether an administrator has disabled lockwarden: with `lockwarden suspend`, or by deleting the webhook configuration. */
   readonly controls: {
+    /** The suspension of the whole cluster. */
     suspension: Suspension | null;
+    suspendedNamespaces: NamespaceSuspensions;
     isTurnedOff: boolean;
-    /** When a probe last showed that lockwarden is not suspended, on the monotonic clock. */
+    /** When a probe last showed that the cluster is not suspended, on the monotonic clock. */
     seenNotSuspendedAt: number;
+    /** When this replica last rejected a write, on the monotonic clock. */
+    rejectedAt: number;
   };
   readonly readiness: Readiness;
   readonly failures: TaskFailureTracker;
@@ -86,7 +90,13 @@ export function createReplicaDependencies(
     identity: { cluster: null, username: null, port: config.port },
     ownNamespace: config.namespace,
     nowMs: () => serverTime.estimateMs,
-    controls: { suspension: null, isTurnedOff: false, seenNotSuspendedAt: -Infinity },
+    controls: {
+      suspension: null,
+      suspendedNamespaces: new Map(),
+      isTurnedOff: false,
+      seenNotSuspendedAt: -Infinity,
+      rejectedAt: -Infinity,
+    },
     readiness,
     failures: new TaskFailureTracker(config, environment),
     sync: new InitialSync(readiness, sleep),

@@ -1,5 +1,6 @@
 /** Publishes this replica's state in the roster, the ConfigMap that lists all replicas, and watches the others' states there. */
 import type { ConfigMap } from '../../kube-client/objects.ts';
+import type { Suspension } from '../judge/suspension.ts';
 import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import { abortAfter, untilAborted } from '../../runtime/ports.ts';
@@ -27,6 +28,8 @@ const intervalMs = 5_000;
 const forgottenMs = 5 * 60_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
+/** LIMIT: the reports of all replicas must fit into one ConfigMap, and a suspension takes up to two kilobytes. */
+const suspensionsMax = 20;
 
 type Options = ConfigMapPublisherOptions &
   PickDependencies<
@@ -44,6 +47,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   readonly #observed: SingleObjectWatch<ConfigMap>;
   #state: ReplicaState | null = null;
   #webhookVersion: ReplicaReport['webhookVersion'];
+  #suspensions: readonly Suspension[] = [];
   #parsed: { readonly object: ConfigMap | null; readonly replicas: readonly ReplicaReport[] } | null = null;
   /**
    * The replicas that were listed before somebody deleted the roster, and not since. One that is cut off from the API server may still be
@@ -107,6 +111,12 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   reportWebhook(version: string | null): void {
     if (version === this.#webhookVersion) return;
     this.#webhookVersion = version;
+    this.wake();
+  }
+
+  /** Sets the suspensions of single namespaces that this replica reports, and writes them at once. */
+  reportSuspensions(suspensions: readonly Suspension[]): void {
+    this.#suspensions = suspensions;
     this.wake();
   }
 
@@ -202,6 +212,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;
     const { certificates, enforcement, leasesOnly } = this.options.config;
+    const suspensions = this.#suspensions.length > suspensionsMax ? null : this.#suspensions;
     return {
       ...state,
       brought: describeExternal(certificates),
@@ -209,6 +220,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
       // During a rollout, a leader of 0.10.0 would otherwise remove the key from the webhook configuration.
       takesKey: true,
       webhookVersion: this.#webhookVersion,
+      ...(this.#suspensions.length > 0 && { suspensions }),
       saidAtMs,
       saved: this.saved,
       ...(this.#isLeaving && { leaves: true }),

@@ -212,6 +212,17 @@ export const cases: readonly Case[] = [
     ],
   },
   {
+    title: 'a suspension of one namespace',
+    changed: {
+      'lockwarden_namespace_suspension_info{suspended_namespace="shop", user="alex", reason="INC-43", until="somebody resumes", instance="a"}':
+        '_x60 1x200',
+    },
+    moments: [
+      { at: 29, fires: [] },
+      { at: 31, fires: ['LockwardenNamespaceSuspended'] },
+    ],
+  },
+  {
     title: 'a canary that was not proven for a minute',
     changed: { 'lockwarden_canary_proven{instance="b"}': '1x59 0x1 1x200' },
     moments: [31, 32, 33, 34].map((at) => ({ at, fires: [] })),

@@ -1,6 +1,5 @@
 /** Validating admission: first the stored admission policies, then the stored webhooks. Their CEL expressions are really evaluated. */
 import { labelsOf } from '../../../src/kube-client/resource.ts';
-import { suspensionName } from '../../../src/webhook/registration/suspension.ts';
 import type { AdmissionReviewResponse } from '../../../src/webhook/judge/response.ts';
 import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { selectorMatches } from '../../../src/policy/selector.ts';
@@ -101,10 +100,7 @@ export function rejectionByPolicies(
 /** What rules, selectors and expressions are matched with. */
 function matcherOf(attempt: Attempt, cache: Cache) {
   const request = requestOf(attempt);
-  // This stands for RBAC, which lockwarden's expressions ask about this one binding.
-  const isSuspended = cache
-    .list('RoleBinding')
-    .some((each) => textAt(each, 'metadata', 'name') === suspensionName);
+  const roleBindings = cache.list('RoleBinding').map((each) => textAt(each, 'metadata', 'name'));
   const labels = labelsOf(cache.get('Namespace', '', attempt.namespace));
   return {
     request,
@@ -112,7 +108,7 @@ function matcherOf(attempt: Attempt, cache: Cache) {
       request,
       object: forCel(attempt.object),
       oldObject: forCel(attempt.oldObject),
-      isSuspended,
+      roleBindings,
     }),
     isSelected: (owner: unknown): boolean =>
       attempt.namespace === '' || selectorMatches(objectAt(owner, 'namespaceSelector'), labels),

@@ -17,6 +17,12 @@ const environment = forPolicyTests
 /** lockwarden's Role is never deleted here. */
 const roleCheckPattern = /authorizer\.\S+ \S+\.check\('create'\)\.allowed\(\)/gu;
 
+/** Stands for RBAC: an account has the permission if a RoleBinding has its name. */
+function asBindingLookup(check: string): string {
+  const account = /serviceAccount\('[^']*', (.*?)\)\.group/u.exec(check)?.[1] ?? '';
+  return `((${account}) in roleBindings)`;
+}
+
 const programs = new Map<string, (scope: JsonObject) => unknown>();
 
 function evaluate(owner: unknown, scope: JsonObject, key = 'expression'): unknown {
@@ -24,7 +30,7 @@ function evaluate(owner: unknown, scope: JsonObject, key = 'expression'): unknow
   const program =
     programs.get(expression) ??
     environment.parse(
-      expression.replace(suspensionCheckPattern, 'isSuspended').replace(roleCheckPattern, 'true'),
+      expression.replace(suspensionCheckPattern, asBindingLookup).replace(roleCheckPattern, 'true'),
     );
   programs.set(expression, program);
   return program(scope);

@@ -10,6 +10,8 @@ import { memoryClient, type MemoryRequest } from '../../support/kube-client/memo
 import { RecordingLogger } from '../../support/kube-client/recorder.ts';
 import { metricOf, testContext, untilListed } from '../../support/webhook/replica-context.ts';
 
+const otherBinding = { metadata: { name: 'lockwarden', uid: 'other', resourceVersion: '1' } };
+
 /** The watch of this API server hangs, so only polls show a change. */
 async function start(isForbidden = false) {
   const time = new ManualTime();
@@ -18,22 +20,19 @@ async function start(isForbidden = false) {
   const onChange = vi.fn();
   const api = { binding: null as object | null, version: 1, deletions: [] as unknown[] };
   const answer = (asked: MemoryRequest): void => {
-    const isPoll = asked.method === 'GET' && asked.url.pathname.endsWith('/lockwarden-suspended');
-    const items = api.binding ? [api.binding] : [];
+    const items = [otherBinding, ...(api.binding ? [api.binding] : [])];
     if (isForbidden) asked.reply(403, failure(403, 'Forbidden'));
     else if (asked.url.searchParams.has('watch')) asked.stream();
     else if (asked.method === 'DELETE') {
       api.deletions.push(asked.body);
       api.binding = null;
       asked.reply(200, {});
-    } else if (!isPoll)
-      asked.reply(200, { metadata: { resourceVersion: String((api.version += 1)) }, items });
-    else if (api.binding) asked.reply(200, api.binding);
-    else asked.reply(404, failure(404, 'NotFound'));
+    } else asked.reply(200, { metadata: { resourceVersion: String((api.version += 1)) }, items });
   };
   const context = testContext(memoryClient(answer), {}, time, logger);
   const nowMs = () => t0 + time.monotonicMs() - 1_000_000;
-  const watch = new SuspensionWatch({ ...context, nowMs, events: { record }, onChange });
+  const roster = { reportSuspensions: vi.fn() };
+  const watch = new SuspensionWatch({ ...context, nowMs, events: { record }, roster, onChange });
   watch.start();
   onTestFinished(() => watch.stop());
   await settle();
@@ -43,8 +42,8 @@ async function start(isForbidden = false) {
       await settle();
     }
   };
-  const suspend = (until: string | null): void => {
-    const binding = suspensionRoleBinding('own', { by: 'ann', reason: 'repair', until });
+  const suspend = (until: string | null, namespace?: string): void => {
+    const binding = suspensionRoleBinding('own', { namespace, by: 'ann', reason: 'repair', until });
     api.version = 100;
     api.binding = { ...binding, metadata: { ...binding.metadata, uid: 'u', resourceVersion: '100' } };
   };
@@ -109,4 +108,36 @@ test('a suspension whose end is no time lasts, and its Event says why', async ()
   await wait(10);
   expect(api.deletions).toEqual([]);
   expect(JSON.stringify(record.mock.calls)).toContain('lockwarden.dev/until is ignored: it is `2s`');
+});
+
+test('a namespace is suspended within two seconds of a rejection, although probes show nothing, and resumed in time', async () => {
+  const { api, context, logger, record, wait, suspend } = await start();
+  const waitWithProbes = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second += 1) {
+      context.controls.seenNotSuspendedAt = context.clock.monotonicMs();
+      await wait(1);
+    }
+  };
+  await waitWithProbes(5);
+  suspend(new Date(t0 + 20_000).toISOString(), 'shop');
+  context.controls.rejectedAt = context.clock.monotonicMs();
+  await waitWithProbes(2);
+  expect([context.controls.suspension, ...context.controls.suspendedNamespaces.keys()]).toEqual([
+    null,
+    'shop',
+  ]);
+  expect(await metricOf(context, 'suspended')).toBe(0);
+  expect(await context.metrics.registry.metrics()).toContain('suspended_namespace="shop",user="ann"');
+  expect(record.mock.calls).toMatchObject([
+    [{ regarding: { name: 'lockwarden-suspended.shop' } }],
+    [{ regarding: { namespace: 'shop' } }],
+  ]);
+
+  await waitWithProbes(16);
+  expect([api.deletions.length, context.controls.suspendedNamespaces.size]).toEqual([1, 0]);
+  expect(await context.metrics.registry.metrics()).not.toContain('shop');
+  expect(logger.lines.filter((line) => line.includes('namespace'))).toEqual([
+    'warn namespace suspended',
+    'info namespace resumed',
+  ]);
 });

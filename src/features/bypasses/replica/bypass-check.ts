@@ -27,6 +27,7 @@ import type { PickDependencies } from '../../../webhook/replica/context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from '../../../webhook/replica/publisher.ts';
 import type { WebhookWatch } from '../../../webhook/replica/webhook-watch.ts';
 import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
+import { isSuspendedIn } from '../../protection/protection.ts';
 
 export type BypassCallback = (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
 
@@ -204,7 +205,8 @@ export class BypassMonitor extends ConfigMapPublisher<Options> {
     // Until it has synced, a replica assumes that the webhook configuration covers every lock.
     const installation = sync.isDone ? protection.installation : null;
     const covers = (lock: LockRef) =>
-      !installation || (!installation.isSuspended && installation.failurePolicyFor(lock) !== null);
+      !installation ||
+      (!isSuspendedIn(installation, lock.namespace) && installation.failurePolicyFor(lock) !== null);
     // A replica that cannot reach the API server may still receive its calls.
     const replicas = [...roster.living(), ...roster.unheard()].map(({ name }) => name);
     const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas };

@@ -1,6 +1,7 @@
 import type { LockRef } from '../../../core/lock.ts';
 import { defaultDeadHolder } from '../../../policy/policy.ts';
 import type { Replica } from '../../../webhook/feature.ts';
+import { suspensionIn } from '../../../webhook/judge/suspension.ts';
 import { initAtZero } from '../../../webhook/metrics/registry.ts';
 import { dualLockKindOf } from '../dual-lock.ts';
 import { FailoverController } from './failover.ts';
@@ -19,7 +20,7 @@ export function addFailover({ context, store, lockEvents, lead, onShown }: Repli
   const mayReleaseEarly = ({ namespace }: LockRef): boolean =>
     store.policiesFor(namespace).some(({ layer }) => layer.deadHolder !== undefined) &&
     !controls.isTurnedOff &&
-    controls.suspension === null;
+    suspensionIn(controls, namespace) === null;
   const failover = new FailoverController({
     ...context,
     namespace: context.ownNamespace,

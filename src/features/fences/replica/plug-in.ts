@@ -24,6 +24,7 @@ export function addFences({ context, store, lead }: Replica, lint: PolicyChecker
       stops: {
         namespace: ownNamespace,
         current: () => (controls.isTurnedOff ? 'TurnedOff' : controls.suspension && 'Suspended'),
+        suspendedNamespaces: () => controls.suspendedNamespaces,
       },
       synced: context.sync.done,
     }),

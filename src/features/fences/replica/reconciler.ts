@@ -2,6 +2,7 @@
  * Reconciles the admission policies of all LockFences while this replica leads. Policies that users applied themselves, from the output of
  * `lockwarden fence`, are left alone.
  */
+import type { NamespaceSuspensions } from '../../../webhook/judge/suspension.ts';
 import { admissionPolicies, admissionPolicyBindings } from '../../../kube-client/resources.ts';
 import { get, patch } from '../../../kube-client/requests.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
@@ -62,8 +63,12 @@ interface FenceReconcilerOptions extends PickDependencies<'client' | 'sleep'> {
   readonly isUnlimited?: (namespace: string) => boolean;
   /** Whether a namespace is known not to exist. Default: every namespace may exist. */
   readonly lacksNamespace?: (name: string) => boolean;
-  /** lockwarden's namespace, and whether lockwarden is suspended or turned off. */
-  readonly stops: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
+  /** lockwarden's namespace, whether lockwarden is suspended or turned off, and which single namespaces are suspended. */
+  readonly stops: {
+    readonly namespace: string;
+    readonly current: () => FencesDisabledReason | null;
+    readonly suspendedNamespaces?: () => NamespaceSuspensions;
+  };
   /** Resolves once the replica has listed all locks and namespaces. */
   readonly synced?: Promise<unknown>;
 }
@@ -101,6 +106,7 @@ export class FenceReconciler implements LeaderTask {
   #loop: Loop | null = null;
   /** Why fences were disabled at the last pass; null if they were not. */
   #disabledBy: FencesDisabledReason | null = null;
+  #suspendedNamespaces: NamespaceSuspensions | undefined;
   #lastListMs = 0;
 
   constructor(options: FenceReconcilerOptions) {
@@ -110,7 +116,9 @@ export class FenceReconciler implements LeaderTask {
 
   wake(): void {
     // Only a suspension, turning off, or the end of either affects fences.
-    if (this.#options.stops.current() !== this.#disabledBy) this.#loop?.wake();
+    const { current, suspendedNamespaces } = this.#options.stops;
+    if (current() !== this.#disabledBy || suspendedNamespaces?.() !== this.#suspendedNamespaces)
+      this.#loop?.wake();
   }
 
   async run(term: Term): Promise<void> {
@@ -130,6 +138,7 @@ export class FenceReconciler implements LeaderTask {
   async #check(term: Term): Promise<number> {
     const { client, clock, isUnlimited = () => false } = this.#options;
     this.#disabledBy = this.#options.stops.current();
+    this.#suspendedNamespaces = this.#options.stops.suspendedNamespaces?.();
     const startedAt = clock.monotonicMs();
     const byNamespace = await listFences(client, isUnlimited, term.signal);
     const listMs = clock.monotonicMs() - startedAt;
@@ -211,6 +220,8 @@ export class FenceReconciler implements LeaderTask {
       unclaimed.set(fencePolicyName(fence), [...stored.values()]);
       if (this.#disabledBy !== null)
         return notReadyCondition(this.#disabledBy, disabledMessages[this.#disabledBy]);
+      if (this.#suspendedNamespaces?.has(fence.namespace))
+        return notReadyCondition('Suspended', 'its namespace is suspended, so the fence rejects nothing');
       const { lacksNamespace } = this.#options;
       const mayImpersonate = await this.#impersonation.mayImpersonate(fence, term.signal);
       const facts = { served, fences, lacksNamespace, mayImpersonate, holder: null, ...leases };

@@ -1,4 +1,5 @@
 import type { Replica } from '../../../webhook/feature.ts';
+import { suspensionIn } from '../../../webhook/judge/suspension.ts';
 import { PolicyChecker } from './policy-checks.ts';
 import { asWarnings } from './policy-review.ts';
 import { ServiceAccountWatch } from './service-accounts.ts';
@@ -11,7 +12,7 @@ export function addLint(replica: Replica): PolicyChecker {
   replica.reviewDeclarations((request) => {
     const review = checks.reviewer.review(request);
     // A suspension stops every rejection.
-    return context.controls.suspension === null ? review : asWarnings(review);
+    return suspensionIn(context.controls, request.namespace) === null ? review : asWarnings(review);
   });
   return checks;
 }

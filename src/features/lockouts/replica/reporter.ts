@@ -2,8 +2,9 @@
  * Tracks lockouts, logs them, and publishes them in a ConfigMap for the commands. Only the rejecting replica knows of a lockout, so each
  * replica writes its own key.
  */
+import { suspensionIn } from '../../../webhook/judge/suspension.ts';
 import type { Decision } from '../../../core/decision.ts';
-import { describeLock, type LockRef, type LockWrite } from '../../../core/lock.ts';
+import { parseLockRef, describeLock, type LockRef, type LockWrite } from '../../../core/lock.ts';
 import type { ResourceVersion } from '../../../core/memory/resource-version.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../../core/memory/stored.ts';
 import { messageOf } from '../../../runtime/errors.ts';
@@ -110,11 +111,14 @@ export class LockoutReporter extends ConfigMapPublisher<Options> {
     if (isRenewed || (isReleased && this.#lockouts.get(key)?.isReleasable)) this.#lockouts.delete(key);
   }
 
-  /** Forgets the lockouts that have expired, or all of them while lockwarden is suspended, and returns the rest. */
+  /** Forgets the lockouts that have expired, or whose namespace is suspended, and returns the rest. */
   #current(): readonly Lockout[] {
     const { controls, nowMs } = this.options;
     for (const [lock, { refusedAtMs }] of this.#lockouts)
-      if (controls.suspension !== null || nowMs() - refusedAtMs > lockoutExpiryMs)
+      if (
+        suspensionIn(controls, parseLockRef(lock).namespace) !== null ||
+        nowMs() - refusedAtMs > lockoutExpiryMs
+      )
         this.#lockouts.delete(lock);
     return [...this.#lockouts.values()];
   }

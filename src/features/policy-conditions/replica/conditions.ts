@@ -1,4 +1,5 @@
 /** Counts how well the locks of each policy are protected, and what is wrong with them. `../status.ts` words that as status conditions. */
+import { suspensionIn } from '../../../webhook/judge/suspension.ts';
 import { describeGap, type ProtectionGap } from '../../protection/gaps.ts';
 import {
   describeProtectionCounts,
@@ -141,7 +142,7 @@ export class PolicyDescriber implements PolicyConditions {
       releaseDeniedIn: [...tally.releaseDeniedIn],
       isTooLarge: standInReconciler.activeScope?.leftOut.includes(policy.ref.namespace) ?? false,
       isLeasesOnly: store.isLeasesOnly,
-      isSuspended: controls.suspension !== null,
+      isSuspended: suspensionIn(controls, policy.ref.namespace) !== null,
       protection: {
         states: protectionOrder.filter((state) => tally.protection[state] > 0),
         counts: describeProtectionCounts(tally.protection),

@@ -61,6 +61,7 @@ const restMsPerLock = 0.4;
 /** What the counts depend on, besides the locks. A change of any of these triggers a count. */
 interface CountInputs {
   readonly isSuspended: boolean;
+  readonly suspendedNamespaces: readonly string[];
   readonly clockSkewMs: number | undefined;
   readonly isViewStale: boolean | undefined;
   readonly failingTasks: readonly string[];
@@ -98,6 +99,7 @@ export class ProtectionReporter implements LeaderTask {
       isProven: canary.isProven,
       servers: canary.servers,
       isSuspended: controls.suspension !== null,
+      suspendedNamespaces: controls.suspendedNamespaces,
       standIn: standInReconciler.activeScope,
       store,
       nowMs: nowMs(),
@@ -170,12 +172,14 @@ export class ProtectionReporter implements LeaderTask {
     this.#counts = null;
   }
 
-  #inputsOf({ isSuspended, clockSkewMs, isViewStale, failures = [] }: InstallationState): CountInputs {
+  #inputsOf(installation: InstallationState): CountInputs {
+    const { isSuspended, suspendedNamespaces, clockSkewMs, isViewStale, failures = [] } = installation;
     const { clock, store } = this.#options;
     // While any lock is partly protected, the locks are counted in every pass.
     const periodMs = this.#counts?.Partial ? intervalMs : recountMs;
     return {
       isSuspended,
+      suspendedNamespaces: [...(suspendedNamespaces?.keys() ?? [])],
       clockSkewMs,
       isViewStale,
       failingTasks: failures.map(({ task }) => task),

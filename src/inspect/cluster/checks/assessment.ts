@@ -96,7 +96,7 @@ export function assessCluster(
 
 /** Whether a problem comes from a choice of the user or of a program, and so may last for months. */
 function isLasting({ kind }: ClusterProblem): boolean {
-  return kind === 'MildDefault' || kind === 'NamespaceOpen' || kind === 'Exposed';
+  return ['MildDefault', 'NamespaceOpen', 'NamespacesSuspended', 'Exposed'].includes(kind);
 }
 
 /**

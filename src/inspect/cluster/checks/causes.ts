@@ -45,7 +45,7 @@ import { isDueToOwnOutage } from '../rows/row-findings.ts';
 import { firstReadFailure, hasTrials, type ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { findStandInDamage, restoreRemedy } from './stand-in-damage.ts';
 import { rejectsAny, type LockSurvey } from './survey.ts';
-import { suspended } from './suspended.ts';
+import { namespacesSuspended, suspended, teamSuspended } from './suspended.ts';
 import { failedTrials, rejectedTrials } from './trial-verdict.ts';
 import { tokensRejected } from './token-repair.ts';
 import { holdersUnread, locksUnread, reportsUnread } from './unread-causes.ts';
@@ -79,6 +79,7 @@ const ranking = {
   NamespaceGone: ({ snapshot }) => namespaceGone(snapshot),
   LeftOver: ({ snapshot }) => snapshot.objects.leftOver ?? null,
   Suspended: (evidence) => suspended(evidence.snapshot, () => outageOf(evidence)),
+  TeamSuspended: ({ snapshot }) => teamSuspended(snapshot),
   TokensRejected: ({ snapshot }) => tokensRejected(snapshot),
   OtherWriter: ({ snapshot, survey }) => otherWriter(snapshot, survey),
   NotCalled: notCalled,
@@ -97,6 +98,7 @@ const ranking = {
   ReplicaFails: replicaFails,
   StaleView: (evidence) => serverInDoubt(evidence, 'StaleView'),
   NoHeartbeat: noHeartbeat,
+  NamespacesSuspended: ({ snapshot, survey }) => namespacesSuspended(snapshot, survey),
   Exposed: stealableLocks,
   Unproven: (evidence) => serverInDoubt(evidence, 'Unproven'),
   Bypassed: bypassed,

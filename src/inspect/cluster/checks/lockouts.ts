@@ -33,9 +33,9 @@ export function lockedOutLocksIn(
       remedy: lockoutRemedy(each),
     }));
   // Changing the policy may not help, because only a running replica applies the change.
-  const remedy =
+  const remedyIn = (closed: string): string =>
     strandedIn(snapshot.objects) === null
-      ? `To get a leader before lockwarden answers again: ${shellStep`lockwarden suspend --reason TEXT`}`
+      ? `To get a leader before lockwarden answers again: ${shellStep`lockwarden suspend -n ${closed} --reason TEXT`}`
       : strandedRemedy();
   const closed = rows
     .filter(({ lease }) => lease === 'free' || lease === 'expired')
@@ -43,7 +43,7 @@ export function lockedOutLocksIn(
     .map((row) => ({
       lock: describeLock(row),
       message: 'its policy fails closed, and lockwarden does not answer',
-      remedy,
+      remedy: remedyIn(row.namespace),
     }));
   return [...rejected, ...closed].filter(
     ({ lock }) => namespace === null || parseLockRef(lock).namespace === namespace,

@@ -40,15 +40,15 @@ export interface LockSurvey {
   /** The locks without a lease to enforce: unlike `leaseless` of a row, untimed ones as well as durationless ones. `locks` counts them too. */
   readonly leaseless: ProtectionCounts;
   /**
-   * The locks that can be stolen, by reason. Empty while lockwarden is suspended or not called, because that one reason then applies to all
-   * locks.
+   * The locks that can be stolen, by reason. Suspended locks are left out, and all locks while lockwarden is not called, because those
+   * reasons are reported by themselves.
    */
   readonly exposed: readonly StealableLockGroup[];
 }
 
 export function surveyLocks(snapshot: ClusterSnapshot, rows: readonly LockRow[]): LockSurvey {
   const { installation } = snapshot.own;
-  const isChecking = installation.webhook === 'called' && !installation.isSuspended;
+  const isChecking = installation.webhook === 'called';
   const locks = emptyProtectionCounts();
   const leftOut = emptyProtectionCounts();
   const leaseless = emptyProtectionCounts();
@@ -62,7 +62,7 @@ export function surveyLocks(snapshot: ClusterSnapshot, rows: readonly LockRow[])
     else if (isLeftOut(row, snapshot)) {
       leftOut[state] += 1;
       if (row.isAddOn === true && row.enforcement === null) addOns.push(describeLock(row));
-    } else if (isChecking)
+    } else if (isChecking && state !== 'Suspended')
       for (const gap of exposingGapsOf(row)) {
         const group = exposed.getOrInsertComputed(gapKey(gap), () => ({
           cause: gap.cause,

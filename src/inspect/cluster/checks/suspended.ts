@@ -1,7 +1,14 @@
-/** Reports a suspension, and whether it is safe to end it. Pure. */
-import { describeSuspension } from '../../../webhook/judge/suspension.ts';
-import { shellStep } from '../../../text/print/advice.ts';
+/** Reports the suspensions of the cluster and of single namespaces, and whether it is safe to end them. Pure. */
+import {
+  describeSuspension,
+  resumeStep,
+  whatIsSuspended,
+  type Suspension,
+} from '../../../webhook/judge/suspension.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { formatStep } from '../../../text/print/advice.ts';
 import { limiting, type Found } from './answer.ts';
+import { partlyAtBest, type LockSurvey } from './survey.ts';
 import { nameClosedNamespaces } from './closed-locks.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';
@@ -13,17 +20,64 @@ import { foundOrNull } from '../snapshot/object-read.ts';
 export function suspended(snapshot: ClusterSnapshot, findOutage: () => Found): Found {
   const { own, objects } = snapshot;
   if (own.suspension === null) return null;
-  const isOverdue = Date.parse(own.suspension.until ?? '') < objects.nowMs;
   const blocks = whyResumingBlocks(snapshot);
   const outage = findOutage();
   return {
     ...limiting('no', 'lockwarden is suspended'),
-    why: `${describeSuspension(own.suspension)}${isOverdue ? '; its time is over, but no replica has ended it' : ''}`,
+    why: describeSuspensionAt(own.suspension, objects.nowMs),
     remedy:
       blocks === null || outage === null
-        ? `To end the suspension: ${shellStep`lockwarden resume`}`
+        ? howToEnd(own.suspension)
         : `Repair lockwarden first, and resume it afterwards: ${blocks}. ${outage.remedy}`,
     fails: 'always',
+  };
+}
+
+/** Describes a suspension, and says if it is overdue. */
+export function describeSuspensionAt(suspension: Suspension, nowMs: number): string {
+  const isOverdue = Date.parse(suspension.until ?? '') < nowMs;
+  return `${describeSuspension(suspension)}${isOverdue ? '; its time is over, but no replica has ended it' : ''}`;
+}
+
+function howToEnd(suspension: Suspension): string {
+  return `To end the suspension: ${formatStep(resumeStep(suspension))}`;
+}
+
+/** The suspensions of single namespaces that a report is about, by name: all, or only a team's own. */
+export function namespaceSuspensionsIn({ own, team }: ClusterSnapshot): readonly Suspension[] {
+  return [...(own.installation.suspendedNamespaces ?? [])]
+    .filter(([namespace]) => team === undefined || namespace === team.namespace)
+    .sort(([a], [b]) => a.localeCompare(b))
+    .map(([, suspension]) => suspension);
+}
+
+/** Reports to a team that its namespace is suspended. */
+export function teamSuspended(snapshot: ClusterSnapshot): Found {
+  const [suspension] = namespaceSuspensionsIn(snapshot);
+  if (snapshot.team === undefined || suspension === undefined) return null;
+  const details = describeSuspensionAt(suspension, snapshot.objects.nowMs);
+  const isSafe = whyResumingBlocks(snapshot) === null;
+  return {
+    ...limiting('no', `the namespace ${snapshot.team.namespace} is ${details}`),
+    remedy: isSafe
+      ? howToEnd(suspension)
+      : `Repair lockwarden before you end the suspension. To see how: ${formatStep(['lockwarden', 'status'])}`,
+    fails: 'always',
+  };
+}
+
+/** Reports the suspended namespaces of a cluster. lockwarden works as it is told, so only `status --enforcing` fails. */
+export function namespacesSuspended(snapshot: ClusterSnapshot, survey: LockSurvey): Found {
+  const [first, ...others] = namespaceSuspensionsIn(snapshot);
+  if (snapshot.team !== undefined || first === undefined) return null;
+  const which =
+    others.length === 0
+      ? `${whatIsSuspended(first)} is`
+      : `${countWithNoun(others.length + 1, 'namespace')} are`;
+  return {
+    ...limiting(partlyAtBest(survey), `${which} suspended, so thefts pass there`),
+    remedy: `To end the suspension of ${first.namespace ?? ''}, when its reason no longer holds: ${formatStep(resumeStep(first))}`,
+    fails: 'enforcing',
   };
 }
 

@@ -38,6 +38,7 @@ import {
 import { failuresInWarnings } from '../../../webhook/replica/stored-failures.ts';
 import { heartbeatLocation, readIfPermitted, deploymentPlace } from './installation.ts';
 import { ownBindingLocation, findInstallationConflict, findRemains } from './own-namespace.ts';
+import { readNamespaceSuspensions } from './suspensions.ts';
 import { listReplicaPods } from './read.ts';
 import { readWebhookConfiguration } from './read-webhook.ts';
 import type { ClusterReader } from './cluster-reader.ts';
@@ -76,6 +77,9 @@ export async function readHealthObjects(
       .settle('whether lockwarden is registered is not known', readWebhookConfiguration(client, namespace))
       .then(toObjectRead),
     suspension: reading.object('whether lockwarden is suspended is not known', suspensionPlace(namespace)),
+    namespaceSuspensions: reading
+      .settle('which namespaces are suspended is not known', readNamespaceSuspensions(reading))
+      .then(toObjectRead),
     standIn: Promise.all(noOpStandInObjects.map(readStandIn)),
     roster: reading.object('the reports of the replicas are not known', own(replicasConfigMapName)),
     // No verdict depends on this, so a failed read is not reported.
@@ -125,6 +129,7 @@ export function markHealthUnread(last: HealthObjects, error: KubeError): HealthO
     namespaceObject: unread,
     configuration: unread,
     suspension: unread,
+    namespaceSuspensions: unread,
     standIn: [unread],
     roster: unread,
     lockouts: unread,

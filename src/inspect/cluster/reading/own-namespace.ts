@@ -112,8 +112,7 @@ export async function tryOwnNamespace(flags: KubeconfigFlags): Promise<string | 
 }
 
 /**
- * Checks that lockwarden is not installed in another namespace. Users easily give a wrong namespace, because in other commands `-n` names
- * that of a lock.
+ * Checks that lockwarden is not installed in another namespace. A suspension that is stored there would have no effect.
  *
  * @throws LockwardenError `UsageInvalid` if lockwarden is known to be installed elsewhere
  */
@@ -121,6 +120,6 @@ export async function requireOwnNamespace(client: KubeClient, namespace: string)
   const found = await findOwnNamespace(client);
   if (found !== null && found !== namespace)
     throw usageError(
-      `lockwarden is installed in \`${found}\`, not in \`${namespace}\`, so nothing was changed. This command is for the whole cluster: leave out -n`,
+      `lockwarden is installed in \`${found}\`, not in \`${namespace}\`, so nothing was changed. Leave out -n for the whole cluster, and check the variable LOCKWARDEN_NAMESPACE`,
     );
 }

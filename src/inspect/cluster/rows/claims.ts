@@ -5,7 +5,13 @@
  * INVARIANT: an answer is null if it depends on something that could not be read.
  */
 import { readLockouts, type Lockout } from '../../../features/lockouts/lockout.ts';
-import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../core/lock.ts';
+import {
+  parseLockRef,
+  describeLock,
+  hasRecordInAnnotation,
+  type LockRef,
+  type LockState,
+} from '../../../core/lock.ts';
 import {
   oneSecondIntervalFrom,
   serverMs,
@@ -17,6 +23,7 @@ import { mayNotPatchMessage } from '../../../features/failover/blockers.ts';
 import { lastRenewalStamp } from '../../../core/time/stamps.ts';
 import { forecastFailover, type FailoverForecast } from '../../../features/failover/outlook.ts';
 import {
+  isSuspendedIn,
   protectionOf,
   durationlessProtectionOf,
   type Protection,
@@ -130,6 +137,7 @@ function earlyReleaseIn(
   namespace: string,
 ): { readonly obstacle: string | null } | 'unknown' {
   if (own.state === 'Suspended') return { obstacle: 'lockwarden is suspended' };
+  if (isSuspendedIn(own.installation, namespace)) return { obstacle: 'its namespace is suspended' };
   if (objects.configuration.kind === 'missing')
     return { obstacle: 'lockwarden is not installed, or is turned off' };
   if (own.doubt !== null || own.state === 'Elsewhere') return 'unknown';
@@ -140,12 +148,13 @@ function earlyReleaseIn(
   return context.releaseStops.has(namespace) ? { obstacle: null } : 'unknown';
 }
 
-/** The candidates that replicas keep rejecting. Their reports count only while lockwarden can reject anybody. */
+/** The candidates that replicas keep rejecting. Their reports count only where lockwarden can reject anybody. */
 export function currentLockoutsIn({
   objects: { lockouts, nowMs },
   own: { installation },
 }: ClusterSnapshot): readonly Lockout[] {
-  const isCurrent =
-    lockouts.kind === 'found' && installation.webhook === 'called' && !installation.isSuspended;
-  return isCurrent ? readLockouts(lockouts.object, nowMs) : [];
+  if (lockouts.kind !== 'found' || installation.webhook !== 'called') return [];
+  return readLockouts(lockouts.object, nowMs).filter(
+    ({ lock }) => !isSuspendedIn(installation, parseLockRef(lock).namespace),
+  );
 }

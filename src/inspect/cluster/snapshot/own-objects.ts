@@ -1,4 +1,5 @@
 /** lockwarden's own objects as a command has read them, with the results of its dry runs. */
+import type { Suspension } from '../../../webhook/judge/suspension.ts';
 import type { ApiServerReport } from '../../../webhook/heartbeat/server-report.ts';
 import type { Owner } from '../../../kube-client/owner.ts';
 import type {
@@ -67,7 +68,10 @@ export interface HealthObjects {
   readonly nowMs: number;
   readonly namespaceObject: ObjectRead<Namespace>;
   readonly configuration: ObjectRead<WebhookConfiguration>;
+  /** The suspension of the whole cluster. */
   readonly suspension: ObjectRead<RoleBinding>;
+  /** The suspensions of single namespaces. */
+  readonly namespaceSuspensions: ObjectRead<readonly Suspension[]>;
   readonly standIn: readonly ObjectRead<AdmissionObject>[];
   /** The ConfigMap in which replicas report their status. */
   readonly roster: ObjectRead<ConfigMap>;

@@ -4,7 +4,7 @@ import { join, relative } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { anchorName, anchorObjects, fenceAnchorName } from '../../../../src/webhook/registration/anchors.ts';
-import { isSuspendedCel } from '../../../../src/webhook/registration/suspension.ts';
+import { isClusterSuspendedCel } from '../../../../src/webhook/registration/suspension.ts';
 import { runFenceCommand } from '../../../../src/commands/fence/fence.ts';
 import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { fence as operator, manifestWith } from '../../../support/features/fence.ts';
@@ -83,7 +83,7 @@ describe('the namespace whose suspension stops the fence', () => {
     });
     const io = testIo({ input: file('operator') });
     await runFenceCommand({ files: ['-'], output: 'json', kubeconfig }, io, isPiped);
-    expect(io.text).toContain(isSuspendedCel('guards'));
+    expect(io.text).toContain(isClusterSuspendedCel('guards'));
     expect(io.errors).toContain('`guards`, as in this cluster');
   });
 
@@ -99,14 +99,14 @@ describe('the namespace whose suspension stops the fence', () => {
         false,
       );
     await runIn('platform');
-    expect(io.text).toContain(isSuspendedCel('platform'));
+    expect(io.text).toContain(isClusterSuspendedCel('platform'));
     await expect(runIn('A')).rejects.toThrow('LOCKWARDEN_NAMESPACE does not take `A`');
   });
 
   it.each(['', '.missing'])('is the default one if kubeconfig%s leads to no installation', async (suffix) => {
     const io = testIo({ input: file('operator') });
     await runFenceCommand({ files: ['-'], output: 'json', kubeconfig: kubeconfig + suffix }, io, false);
-    expect(io.text).toContain(isSuspendedCel('lockwarden-system'));
+    expect(io.text).toContain(isClusterSuspendedCel('lockwarden-system'));
     expect(io.errors).toContain('no installation was found');
   });
 });

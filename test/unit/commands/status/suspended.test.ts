@@ -122,7 +122,7 @@ it('`status` names the repair of a Deployment that is scaled to zero, with and w
   const { text } = await status();
   expect(text).toMatch(/^No leader: /);
   expect(text).toContain(
-    `\nTo get a leader before lockwarden answers again: lockwarden suspend --reason TEXT\nRepair lockwarden in any case. ${scale}`,
+    `\nTo get a leader before lockwarden answers again: lockwarden suspend -n team --reason TEXT\nRepair lockwarden in any case. ${scale}`,
   );
 });
 

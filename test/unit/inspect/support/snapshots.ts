@@ -55,6 +55,7 @@ export function snapshotWith(given: Given): ClusterSnapshot {
     namespaceObject: found({}),
     configuration: found({ webhooks }),
     suspension: missing,
+    namespaceSuspensions: { kind: 'found', object: [] },
     standIn: standIn.map(found),
     roster: missing,
     lockouts: missing,

@@ -55,7 +55,7 @@ function answerTo({
     object: forCel(object),
     oldObject: forCel(lease('alice', '00')),
     params: forCel({ metadata: {}, spec: heartbeat }),
-    isSuspended,
+    roleBindings: isSuspended ? ['lockwarden-suspended'] : [],
   });
 }
 

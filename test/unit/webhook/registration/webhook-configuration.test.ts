@@ -26,7 +26,7 @@ describe('the webhook configuration', () => {
         ...options,
         ...changes,
         leases: { ...options.leases, special },
-        certainThefts: { condition: 'true', leftOut: [] },
+        certainThefts: { unlessSuspended: 'true', condition: 'true', leftOut: [] },
       });
       const { webhooks = [] } = withCallKey(desired, 'KEY');
       const keyed = webhooks.filter((each) => each.clientConfig?.url?.endsWith('/KEY'));

@@ -15,7 +15,7 @@ let desired: DesiredWebhook;
 
 beforeEach(renewFixture);
 beforeEach(() => {
-  thefts = { condition: 'true', defaults: 'd', leftOut: [] };
+  thefts = { unlessSuspended: 'true', condition: 'true', defaults: 'd', leftOut: [] };
   store = new PolicyStore('own');
   desired = new DesiredWebhook({
     ...configure(standalone),
@@ -26,7 +26,12 @@ beforeEach(() => {
 });
 
 function relax(namespace: string): string {
-  thefts = { condition: `'${namespace}' != ''`, defaults: 'd', leftOut: [namespace] };
+  thefts = {
+    unlessSuspended: 'true',
+    condition: `'${namespace}' != ''`,
+    defaults: 'd',
+    leftOut: [namespace],
+  };
   return JSON.stringify(desired.build('ca', false));
 }
 
@@ -52,7 +57,7 @@ test('under audit-only, a tenant cannot add and remove the webhook any faster', 
     time.advance(3_000);
     return JSON.stringify(desired.build('ca', false)).includes(theftWebhookName);
   };
-  const ofTenant = { condition: 'true', leftOut: [] };
+  const ofTenant = { unlessSuspended: 'true', condition: 'true', leftOut: [] };
   expect([null, ofTenant, ofTenant, null, null].map(has)).toEqual([false, false, true, true, false]);
 });
 
@@ -68,5 +73,5 @@ test('a namespace of a policy test does not wait, once an administrator has mark
 test('a withdrawal keeps the webhook for provable thefts', () =>
   expect(desired.build('ca', true).webhooks?.find(({ name }) => name === theftWebhookName)).toMatchObject({
     failurePolicy: 'Fail',
-    matchConditions: [{ expression: 'true' }],
+    matchConditions: [{ expression: 'true' }, { expression: 'true' }],
   }));

@@ -21,7 +21,7 @@ import {
   type ReplicaTaskFailure,
 } from '../../../../webhook/replica/tasks.ts';
 import type { InstallationState } from '../../../../features/protection/protection.ts';
-import { readSuspension, type Suspension } from '../../../../webhook/judge/suspension.ts';
+import { byNamespace, readSuspension, type Suspension } from '../../../../webhook/judge/suspension.ts';
 import { readAwakeUntilMs, hasIntermittentCalls } from '../../../../webhook/heartbeat/failed-calls.ts';
 import { readFrozenViews, skipsFrozenViews } from '../../../../webhook/heartbeat/frozen-view.ts';
 import {
@@ -176,6 +176,7 @@ function installationFactsOf(objects: HealthObjects, store: PolicyStore): Instal
   // that skips it.
   const isProven = canary === 'proven' || ownReport !== null || hasUncalled;
   const isDecided = isProven || failedCallIn(objects) !== null;
+  const isInstalledHere = installedIn(objects) === objects.namespace;
   return {
     configuration: configuration.kind === 'unread' ? 'unread' : foundOrNull(configuration),
     heartbeat: record,
@@ -185,7 +186,10 @@ function installationFactsOf(objects: HealthObjects, store: PolicyStore): Instal
     isIntermittent:
       !hasUncalled && (apiServerCheck === 'intermittent' || hasIntermittentCalls(heartbeat, nowMs)),
     isUncalledEverywhere: apiServerCheck === 'uncalled',
-    isSuspended: objects.suspension.kind === 'found' && installedIn(objects) === objects.namespace,
+    isSuspended: objects.suspension.kind === 'found' && isInstalledHere,
+    suspendedNamespaces: byNamespace(
+      (isInstalledHere ? foundOrNull(objects.namespaceSuspensions) : null) ?? [],
+    ),
     // The stand-in needs the heartbeat as its parameter. One frozen view also defeats it, because a thief can choose that API server.
     standIn:
       record === null || readFrozenViews(heartbeat).length > 0
@@ -316,7 +320,10 @@ function doubtOfObjects(objects: HealthObjects): Doubt | null {
   return (
     doubtIfUnread('whether lockwarden is called', objects.heartbeat) ??
     doubtIfUnread('whether lockwarden is suspended', objects.suspension) ??
-    doubtOfConfiguration(objects)
+    doubtOfConfiguration(objects) ??
+    (objects.suspension.kind === 'found'
+      ? null
+      : doubtIfUnread('which namespaces are suspended', objects.namespaceSuspensions))
   );
 }
 

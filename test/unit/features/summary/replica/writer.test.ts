@@ -116,7 +116,13 @@ test('a damaged summary is replaced, and other keys stay', async () => {
 });
 
 test('a suspension is saved, and names its part of a gap', async () => {
-  const controls = { suspension: readSuspension({}), isTurnedOff: false, seenNotSuspendedAt: -Infinity };
+  const controls = {
+    suspension: readSuspension({}),
+    suspendedNamespaces: new Map(),
+    isTurnedOff: false,
+    seenNotSuspendedAt: -Infinity,
+    rejectedAt: -Infinity,
+  };
   const { start, summary } = await setUp({ controls, nowMs: () => 60_000 });
   await start('a').stop();
   const question = { fromMs: 0, nowMs: 60_000, namespace: null, of: 'violations' } as const;

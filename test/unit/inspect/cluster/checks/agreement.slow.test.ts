@@ -1,5 +1,6 @@
 /** For any snapshot, the commands say the same, and say nothing that depends on an object that was not read. Replicas agree with them. */
 import * as fc from 'fast-check';
+import type { Suspension } from '../../../../../src/webhook/judge/suspension.ts';
 import { describe, expect, it } from 'vitest';
 import { KubeError } from '../../../../../src/kube-client/errors.ts';
 import { renderExplanation } from '../../../../../src/commands/explain/render.ts';
@@ -54,6 +55,7 @@ const clusters = fc.record({
   configuration: mostly<string>('filled', 'empty', 'missing'),
   heartbeatAgeS: mostly<number | null>(2, 60, null),
   isSuspended: mostly(false, true),
+  suspendedNamespace: mostly<string | null>(null, 'team', 'other'),
   hasStandIn: mostly(true, false),
   hasBypass: mostly(false, true),
   failingTask: mostly<string | null>(null, 'PodLookups', 'PolicyWatch', 'Summary'),
@@ -75,6 +77,7 @@ const healthy: Cluster = {
   configuration: 'filled',
   heartbeatAgeS: 2,
   isSuspended: false,
+  suspendedNamespace: null,
   hasStandIn: true,
   hasBypass: false,
   failingTask: null,
@@ -90,6 +93,7 @@ const parts = [
   'configuration',
   'heartbeat',
   'suspension',
+  'namespaceSuspensions',
   'standIn',
   'roster',
   'bypasses',
@@ -132,6 +136,10 @@ function locksOf(cluster: Cluster, hasFacts: boolean): LockHistoryStore {
   return locks;
 }
 
+function suspensionsOf({ suspendedNamespace: namespace }: Cluster): readonly Suspension[] {
+  return namespace === null ? [] : [{ namespace, by: 'ann', reason: 'INC-43', since: '', until: null }];
+}
+
 function objectsOf(cluster: Cluster): Partial<HealthObjects> {
   const { configuration, heartbeatAgeS, failingTask } = cluster;
   const servers = {
@@ -160,6 +168,7 @@ function objectsOf(cluster: Cluster): Partial<HealthObjects> {
         ? missing
         : found(withServerReport(proof(heartbeatAgeS), { ...servers, by: 'a', atMs: t0 })),
     suspension: cluster.isSuspended ? found({ metadata: {} }) : missing,
+    namespaceSuspensions: { kind: 'found', object: suspensionsOf(cluster) },
     standIn: standIn.map((each) => (cluster.hasStandIn ? found(each) : missing)),
     roster: found({ data: { a: JSON.stringify({ saidAtMs: t0, failures }) } }),
     bypasses: found({ data: { a: JSON.stringify(bypasses) } }),
@@ -229,15 +238,22 @@ it('the commands agree', async () => {
     expect(page).toContain(`<b>${protectionAnswerLabels[answer]}</b>`);
     // No command gives an all-clear alone.
     expect(page.includes('class="good"')).toBe(status.protected);
-    expect(locksHeadline(listing).endsWith('Against theft: 1 protected.')).toBe(status.protected);
+    // The suspension of another namespace changes nothing about this lock.
+    const isLockProtected =
+      cluster.suspendedNamespace === 'other'
+        ? outputsOf(snapshotOf({ ...cluster, suspendedNamespace: null }, hiding)).status.protected
+        : status.protected;
+    expect(locksHeadline(listing).endsWith('Against theft: 1 protected.')).toBe(isLockProtected);
     expect(
       renderExplanation(explanation, 'table').includes(
         'a theft is rejected until the lease is about to expire.\n',
       ),
-    ).toBe(status.protected);
+    ).toBe(isLockProtected);
+    if (cluster.suspendedNamespace !== null) expect(status.protected).toBe(false);
     if (status.protected) expect(shouldStatusFail(status.summary.causes, true)).toBe(false);
     if (status.state !== 'Running') expect(shouldStatusFail(status.summary.causes, false)).toBe(true);
-    if (cluster.isSuspended) expect(row.ifHolderDies?.action).not.toBe('Release');
+    if (cluster.isSuspended || cluster.suspendedNamespace === 'team')
+      expect(row.ifHolderDies?.action).not.toBe('Release');
   });
   await fc.assert(property, runs);
   expect(answers.size).toBe(4);
@@ -320,7 +336,8 @@ it('an object that was not read never becomes a claim', async () => {
     if (shown.status.protection.remedy !== null) expect(truth.status.protection.remedy).not.toBeNull();
     // Without a webhook and a heartbeat, a theft passes whether or not a suspension is left over.
     const isGone = cluster.configuration === 'missing' && cluster.heartbeatAgeS === null;
-    const isLeftOverHidden = isGone && cluster.isSuspended && hiding.parts.includes('suspension');
+    const isLeftOverHidden =
+      isGone && truth.row.protection === 'Suspended' && shown.row.protection === 'Nothing';
     expect([isLeftOverHidden ? 'Nothing' : truth.row.protection, null]).toContain(shown.row.protection);
     expect([truth.row.ifHolderDies?.action, undefined]).toContain(shown.row.ifHolderDies?.action);
     expect([truth.explanation.takeover?.outcome, undefined]).toContain(shown.explanation.takeover?.outcome);

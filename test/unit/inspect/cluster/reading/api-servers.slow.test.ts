@@ -52,7 +52,8 @@ test.each([
 
 test('it blames no API server for calls that any of them may lose', async () => {
   let calls = 0;
-  const asked = await ask(({ service }) => (service.losesCall = () => calls++ % 4 > 0));
+  // A probe makes two calls, and one probe in four keeps both.
+  const asked = await ask(({ service }) => (service.losesCall = () => calls++ % 8 > 1));
   expect(asked).toBe('intermittent');
 });
 

@@ -1,17 +1,14 @@
-/** Decides what `status -n` asks about: an installation of lockwarden, or the locks of a team. */
+/** Decides what a command's `-n` names: an installation of lockwarden, or the locks of a team. */
 import { heartbeatLocation, readIfPermitted } from '../../inspect/cluster/reading/installation.ts';
 import { findInstallationConflict, findOwnNamespace } from '../../inspect/cluster/reading/own-namespace.ts';
 import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import type { KubeError } from '../../kube-client/errors.ts';
-import { namespaces } from '../../kube-client/resources.ts';
-import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
-import { defaultOwnNamespace } from '../cli/command.ts';
+import { defaultOwnNamespace } from './command.ts';
 
-/** The namespaces that `status` reads. `namespace` is the team's, or null for the whole cluster. */
-export type StatusSubject = Omit<ReadScope, 'client' | 'clock'>;
+/** The namespaces that a command is about. `namespace` is the team's, or null for the whole cluster. */
+export type Subject = Omit<ReadScope, 'client' | 'clock'>;
 
 /**
  * Finds out whose namespace the user has named.
@@ -23,7 +20,7 @@ export async function findSubject(
   client: KubeClient,
   named: string,
   variable: string | undefined,
-): Promise<StatusSubject> {
+): Promise<Subject> {
   const installation = { ownNamespace: named, namespace: null };
   if (named === variable || named === defaultOwnNamespace) return installation;
   const found = await findOwnNamespace(client);
@@ -47,25 +44,4 @@ async function mayBeInstalledIn(client: KubeClient, named: string): Promise<bool
     readIfPermitted(client, heartbeatLocation(named)),
   ]);
   return configuration.kind !== 'unread' || heartbeat.kind === 'found';
-}
-
-/**
- * Checks that a team's namespace exists, if no lock was found in it. A check with a misspelt name would otherwise pass for ever.
- *
- * @param denial why its locks could not be listed, if so
- * @throws LockwardenError or KubeError
- */
-export async function requireTeamNamespace(scope: ReadScope, denial: KubeError | null): Promise<void> {
-  const name = scope.namespace ?? '';
-  const read = await readIfPermitted(scope.client, { ...namespaces, name });
-  if (read.kind === 'missing')
-    throw usageError(
-      `the namespace \`${name}\` does not exist; give a team’s, or leave out -n for lockwarden in \`${scope.ownNamespace}\``,
-    );
-  if (read.kind === 'unread') {
-    const found = denial === null ? 'shows no locks' : 'does not let you list its locks';
-    const why = `the namespace \`${name}\` ${found}, and you may not read whether it exists; check the name after -n`;
-    throw new LockwardenError('PermissionMissing', why);
-  }
-  if (denial !== null) throw denial;
 }
