@@ -5,6 +5,7 @@ import { formatTimeSpan } from '../../core/time/span.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';
 import { mayBeElection } from '../../history/election.ts';
 import type { LockHistory } from './lock-history.ts';
+import { hasElectionLease } from '../../core/holder/running-election.ts';
 
 /** LIMIT: a smaller offset does no harm, and the clocks of the API servers may differ as much. */
 const clockOffMs = 1_000;
@@ -23,6 +24,13 @@ export function untimedWarning(held: LockRecord | null): string | null {
   return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
 
+/**
+ * LIMIT: a leader that cannot renew goes on working for at least this share of its lease. A lock does not show the renew deadline, so the
+ * share is lower than the four fifths of client-go's defaults, and does not accuse a program that stops early.
+ */
+const workingShareMin = 2 / 3;
+
+/** Warns of a lease that is not protected at all, or not until its leader stops. */
 export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: number): string | null {
   const leaseDurationMs = held?.leaseDurationMs ?? null;
   if (held?.renewTime == null || leaseDurationMs === null) return null;
@@ -30,7 +38,9 @@ export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: numbe
     return `its lease of ${formatSeconds(leaseDurationMs)} is no longer than the tolerance of ${formatSeconds(toleranceMs)}, so it is not protected: make it longer`;
   if (leaseDurationMs <= toleranceMs + stampResolutionMs)
     return `of its lease of ${formatSeconds(leaseDurationMs)} only ${formatSeconds(leaseDurationMs - toleranceMs)} is protected, and nothing by a replica that has just started: make it longer`;
-  return null;
+  const protectedMs = Math.max(0, leaseDurationMs - toleranceMs - 2 * stampResolutionMs);
+  if (!hasElectionLease(held) || protectedMs >= leaseDurationMs * workingShareMin) return null;
+  return `its lease of ${formatSeconds(leaseDurationMs)} may be open to takeovers ${formatSeconds(protectedMs)} after a renewal, when a leader that cannot renew usually still works: make it ${formatSeconds(leaseDurationMs - protectedMs)} longer than the renew deadline and the retry period together`;
 }
 
 export function leaseTooLongWarning(held: LockRecord | null): string | null {
