@@ -27,6 +27,7 @@ export type Doubt =
         | 'UnreadLogs'
         | 'TooManyRecords'
         | 'StaleSummary'
+        | 'UnsavedChecks'
         | 'NoHandover';
     }
   | { readonly kind: 'Gap'; readonly gap: CoverageGap }
@@ -49,6 +50,8 @@ export interface RecordSources {
 interface Records extends RecordSources {
   readonly coverage: TimeCoverage;
   readonly unwatched: readonly UnwatchedScope[];
+  /** Whether the policies have changed since replicas last noted them. */
+  readonly isNoteMissing: boolean;
   /** How many changes of holder were checked. */
   readonly changes: number;
   /** Whether records that may matter were dropped to bound the command's memory. */
@@ -75,6 +78,7 @@ export function doubtsAboutRecords(records: Records): readonly Doubt[] {
   if (gap !== null && gap.toMs >= sinceMs) doubts.push({ kind: 'Gap', gap });
   else if (unwatched.length > 0) doubts.push({ kind: 'NewChecks', sinceMs });
   if (restsOnLogsAlone(records)) doubts.push({ kind: 'StaleSummary' });
+  if (records.isNoteMissing) doubts.push({ kind: 'UnsavedChecks' });
   if (changes === 0) doubts.push({ kind: 'NoHandover' });
   return doubts;
 }
@@ -118,9 +122,10 @@ const kinds: Readonly<Record<Doubt['kind'], { rank: number; about: 'place' | 'ho
   Gap: { rank: 6, about: 'records' },
   NewChecks: { rank: 7, about: 'records' },
   StaleSummary: { rank: 8, about: 'records' },
-  UnknownClocks: { rank: 9, about: 'holders' },
-  UnknownUsers: { rank: 10, about: 'holders' },
-  NoHandover: { rank: 11, about: 'records' },
+  UnsavedChecks: { rank: 9, about: 'records' },
+  UnknownClocks: { rank: 10, about: 'holders' },
+  UnknownUsers: { rank: 11, about: 'holders' },
+  NoHandover: { rank: 12, about: 'records' },
 };
 
 /** Sorts doubts, the one to tell the user first. */

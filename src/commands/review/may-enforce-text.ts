@@ -21,6 +21,7 @@ import { hasDoubtAbout, type Doubt } from './evidence.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 import { olderLocksNote } from './leases-only.ts';
 import type { TableLayout } from '../output/rejection-table.ts';
+import { unknownAddition } from '../../features/summary/noted-checks.ts';
 
 /** LIMIT: a `review show` command for this many writers is enough to begin with. */
 const writersMax = 3;
@@ -119,9 +120,16 @@ function findingLines({
 }
 
 function describeUnwatched({ policy, adds, since }: UnwatchedScope): string {
-  const change =
-    policy === leasesOnlyComponent ? `the removal of the component ${policy}` : 'a change of the policies';
-  return `No evidence before ${formatRfc3339Seconds(Date.parse(since))}: the ${adds} that ${isPolicyRefString(policy) ? policy : change} adds to the checks`;
+  const start = `No evidence before ${formatRfc3339Seconds(Date.parse(since))}`;
+  const change = describeChange(policy);
+  return adds === unknownAddition
+    ? `${start}: ${change} may have added checks`
+    : `${start}: the ${adds} that ${change} adds to the checks`;
+}
+
+function describeChange(policy: string): string {
+  if (policy === leasesOnlyComponent) return `the removal of the component ${policy}`;
+  return isPolicyRefString(policy) ? `a change of ${policy}` : 'a change of policies, labels or flags';
 }
 
 /**

@@ -68,6 +68,11 @@ export function whyNotKnown(doubt: Doubt, report: MayEnforceReport): Reason {
         'Not known: no replica has saved its records lately, so lockwarden may not have been checking writes.',
         `Run ${inlineStep`lockwarden status`} to find out why.`,
       ];
+    case 'UnsavedChecks':
+      return [
+        `Not known yet: the policies in ${where} have changed, and no replica has noted what that adds to the checks.`,
+        `Ask again in a minute. If the answer stays, run ${inlineStep`lockwarden status`}.`,
+      ];
     case 'UnknownClocks':
       return [
         `Not known yet: ${doubt.locks.length === 1 ? 'the clock' : 'the clocks'} of ${countWithNoun(doubt.locks.length, 'holder')} could not be checked.`,

@@ -10,7 +10,8 @@ import type { SummaryNote } from '../../features/summary/summary.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { requirements } from '../../policy/values.ts';
 import type { PolicyPredictor } from './enforcing.ts';
-import { exampleLocks, type Question, type UnwatchedScope } from './unwatched.ts';
+import { exampleLocks } from '../../enforcing/gains.ts';
+import type { Question, UnwatchedScope } from './unwatched.ts';
 
 /** Finds the namespaces for which the summary has dropped records of allowed writes that enforcing may now reject. */
 export function unrecordedIn(notes: readonly SummaryNote[], question: Question): readonly UnwatchedScope[] {

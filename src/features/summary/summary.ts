@@ -24,6 +24,8 @@ export function summaryConfigMapRef(namespace: string): ObjectLocation<ConfigMap
 
 /** LIMIT: a replica saves this often even if it has nothing new, which extends the period that is known to have been watched. */
 export const idleSaveIntervalMs = 300_000;
+/** LIMIT: the longest that a replica waits before it saves a change of the checks. */
+export const checksSaveGapMs = 10_000;
 
 /**
  * A time in Unix milliseconds.
@@ -86,12 +88,24 @@ const note = z.looseObject({
   allowed: z.object({ rules: z.array(z.string()), policies: z.string() }).optional(),
 });
 
+/** A time at which a namespace's checks gained something. `policy` is empty if the cause is not known. */
+const gain = z.object({ atMs: ms, policy: z.string(), adds: z.string() });
+
+/** The checks of each namespace, as replicas have followed them during the period (`noted-checks.ts`). */
+const checks = z.object({
+  ...period,
+  inspectsAll: z.boolean(),
+  entries: z.array(z.object({ hash: z.string(), gain: gain.optional(), namespaces: z.array(z.string()) })),
+});
+
 const summarySchema = z.looseObject({
   /** When at least one replica was ready, and the API server called it. */
   watched: z.array(z.object(period)),
   /** When lockwarden was suspended. These periods only explain why no writes were checked then. */
   suspended: z.array(z.object(period)).optional(),
   runs: z.array(run),
+  /** Absent if no replica has noted the checks, or they are too many. */
+  checks: checks.optional().catch(undefined),
   /** The violations, each row with a tally of its writes. `record` describes the first of them. */
   violations: z.array(z.looseObject({ record: violationIdentity, tally })),
   /** The changes of holder that the webhook checked and allowed. */
@@ -117,6 +131,8 @@ const summarySchema = z.looseObject({
 
 export type ActivitySummary = z.infer<typeof summarySchema>;
 export type ReplicaRun = ActivitySummary['runs'][number];
+export type NotedChecks = z.infer<typeof checks>;
+export type NotedGain = z.infer<typeof gain>;
 export type SummaryNote = z.infer<typeof note>;
 export type WriteTally = z.infer<typeof tally>;
 export type TallyBucket = WriteTally[number];

@@ -3,7 +3,8 @@ import { clipPeriods, type TimePeriod } from '../coverage.ts';
 import { emptySummary, idleSaveIntervalMs, type ReplicaRun, type ActivitySummary } from '../summary.ts';
 import { notesOfLoss } from '../notes.ts';
 import { mergeSummaryRows, type SummaryRows } from '../rows.ts';
-import type { Worth } from '../row-priority.ts';
+import { unknownWorth, type Worth } from '../row-priority.ts';
+import { mergeChecks, type SeenChecks } from '../noted-checks.ts';
 
 /** What another run has published about itself: it ran at `aliveMs`, and had nothing to save until `quietMs`. */
 export type QuietReport = Readonly<Record<'aliveMs' | 'quietMs', number>>;
@@ -15,6 +16,8 @@ export interface SummaryBatch extends SummaryRows {
   readonly startedMs?: number;
   readonly watched: readonly TimePeriod[];
   readonly suspended?: readonly TimePeriod[];
+  /** What the run has seen of the checks since it started. Absent until it knows the policies. */
+  readonly checks?: SeenChecks | undefined;
   /** When each other replica first and last published its state since this one last wrote the summary. */
   readonly peers: ReadonlyMap<string, TimePeriod>;
   /** By the id of another run, its last report in the roster. A name would not do, because a container may restart. */
@@ -40,7 +43,7 @@ const leavingMs = 10_000;
 export function mergeBatch(
   summary: ActivitySummary,
   batch: SummaryBatch,
-  worth?: Worth,
+  worth: Worth = unknownWorth,
 ): ActivitySummary | null {
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
@@ -67,6 +70,7 @@ export function mergeBatch(
   return {
     ...summary,
     ...mergeSummaryRows([summary, batch, lossNotes], worth, oldestMs),
+    checks: batch.checks ? mergeChecks(summary, batch.checks, oldestMs, worth.exists) : summary.checks,
     watched: watched.slice(-periodsMax),
     suspended: suspended.length > 0 ? suspended.slice(-periodsMax) : undefined,
     runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * idleSaveIntervalMs >= oldestMs),

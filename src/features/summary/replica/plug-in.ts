@@ -13,6 +13,9 @@ export function addSummary(replica: Replica): SummaryWriter {
   );
   replica.add('checks', { stop: () => summary.leave() });
   replica.onRecord(summary);
+  replica.onShown(({ namespace }, before) => {
+    if (before === null) summary.lockAppeared(namespace);
+  });
   replica.onFeatureFailure((feature, period) => summary.featureFailed(feature, period));
   replica.onDecision(({ lock, dryRun }, decision) => {
     if (!dryRun && needsTolerance(decision)) summary.tolerated(lock.namespace);

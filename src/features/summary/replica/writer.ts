@@ -6,7 +6,8 @@ import { isWriteRace } from '../../../kube-client/errors.ts';
 import type { ConfigMap } from '../../../kube-client/objects.ts';
 import { sendObjectRequest, get } from '../../../kube-client/requests.ts';
 import { Loop } from '../../../runtime/loop.ts';
-import { abortAfter, repeatUntilAborted } from '../../../runtime/ports.ts';
+import { TimeSlicer } from '../../../runtime/pacer.ts';
+import { abortAfter, repeatUntilAborted, untilAborted } from '../../../runtime/ports.ts';
 import { retryOnConflict } from '../../../kube-client/retry-on-conflict.ts';
 import type { MonotonicMs } from '../../../core/time/time.ts';
 import { messageOf } from '../../../runtime/errors.ts';
@@ -19,6 +20,7 @@ import { summaryConfigMapName } from '../../../webhook/replica/names.ts';
 import {
   emptySummary,
   parseSummary,
+  checksSaveGapMs,
   idleSaveIntervalMs,
   summaryDataKey,
   summaryConfigMapRef,
@@ -26,9 +28,11 @@ import {
 import type { CommonDependencyKeys, PickDependencies } from '../../../webhook/replica/context.ts';
 import { stalledLogMessage } from '../../../webhook/log/record.ts';
 import { requestLimits } from '../../../webhook/https/limits.ts';
+import type { Guard } from '../../../webhook/feature.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { policiesHashOf } from '../../../enforcing/enforced.ts';
 import { gapBeforeBypass, recordsOfFeature, type DatedBypass, type TimePeriod } from '../coverage.ts';
+import { ChecksTracker } from './checks-tracker.ts';
 import { mergeBatch, type SummaryBatch } from './batch.ts';
 import { SummaryBuffer, type ObservedLoss } from './unsaved.ts';
 import { unknownWorth, rowPriorityBy, type Worth } from '../row-priority.ts';
@@ -44,7 +48,7 @@ interface Options extends PickDependencies<
     living(): readonly Pick<ReplicaReport, 'name' | 'saidAtMs' | 'saved'>[];
   };
   readonly store: PolicyStore;
-  readonly guard?: (tick: () => void) => () => void;
+  readonly guard?: Guard;
 }
 
 /** LIMIT: both the precision of the watched periods, and the longest delay before a first violation or lost leader is saved. */
@@ -56,6 +60,11 @@ const stalledMs = 10_000;
  * LIMIT: a single theft is saved at once, and a flood causes one write a minute.
  */
 const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
+/**
+ * The rate limit for saves after a change of the checks.
+ * LIMIT: `review --may-enforce` waits for such a save, and a tenant can change its policies without end.
+ */
+const savesOfChecks: RateLimit = { burst: 10, perSecond: 1_000 / checksSaveGapMs };
 /**
  * The pause after a failed save.
  * LIMIT: it spares a struggling API server another large write.
@@ -73,7 +82,9 @@ export class SummaryWriter {
   readonly #options: Options;
   readonly #loop: Loop;
   #earlySaves = new TokenBucket(earlySaves);
+  readonly #savesOfChecks = new TokenBucket(savesOfChecks);
   readonly #stopping = new AbortController();
+  readonly #checks: ChecksTracker;
   /** The id of this run. Empty until `start` is called. */
   #id = '';
   #startedMs = 0;
@@ -89,6 +100,7 @@ export class SummaryWriter {
   constructor(options: Options) {
     this.#options = options;
     this.#unsaved = new SummaryBuffer(this.#nowMs);
+    this.#checks = new ChecksTracker(options.store);
     this.#loop = new Loop({
       check: (signal) => this.#save({ hasEnded: false }, signal).then(() => idleSaveIntervalMs),
       onError: (error) => this.#failed(error),
@@ -106,6 +118,26 @@ export class SummaryWriter {
     const { guard, sleep } = this.#options;
     const tick = () => this.#tick();
     void repeatUntilAborted(guard?.(tick) ?? tick, tickMs, sleep, this.#stopping.signal);
+    const follow = () => this.#followChecks();
+    void (guard?.(follow) ?? follow)();
+  }
+
+  /** Looks at the checks each second, and has a change saved. */
+  async #followChecks(): Promise<void> {
+    const { clock, sleep, sync } = this.#options;
+    const { signal } = this.#stopping;
+    await Promise.race([sync.done, untilAborted(signal)]);
+    while (!signal.aborted) {
+      const pass = this.#checks.pass(() => this.#nowMs);
+      await new TimeSlicer(this.#options, signal).forEach(pass, () => undefined);
+      const isDue = this.#checks.isUnsaved && this.#sent === null;
+      if (isDue && this.#savesOfChecks.take(clock.monotonicMs())) this.#loop.wake();
+      await sleep(tickMs, signal);
+    }
+  }
+
+  lockAppeared(namespace: string): void {
+    this.#checks.lockAppeared(namespace, this.#nowMs);
   }
 
   /**
@@ -260,7 +292,7 @@ export class SummaryWriter {
     const times = { fromMs: period.fromMs, savedMs: period.toMs, aliveMs: period.toMs };
     const mode = this.#options.store.isLeasesOnly && { isLeasesOnly: true as const };
     const run = { id: this.#id, replica, batch: this.#batches, ...times, ...state, ...mode };
-    return { ...seen, run, startedMs: this.#startedMs };
+    return { ...seen, run, startedMs: this.#startedMs, checks: this.#checks.takeForSaving() };
   }
 
   async #store(batch: SummaryBatch, signal: AbortSignal): Promise<void> {

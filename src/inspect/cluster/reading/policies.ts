@@ -21,7 +21,7 @@ import { enforcementLabel } from '../../../policy/built-in.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import { generationOf, readPolicyObject } from '../../../policy/stored-object.ts';
-import { checksChangedMs } from '../snapshot/policy-age.ts';
+import { checksSinceOf } from '../../../policy/checks.ts';
 import { describeUnreadData } from '../snapshot/limits.ts';
 import {
   isLabelApplied,
@@ -164,12 +164,14 @@ function listPolicies(
   const put = (policy: WatchedObject<LockPolicyObject>): void => {
     const ref = { kind, namespace: policy.namespace, name: policy.name };
     const { inForce } = store.put(readPolicyObject(ref, policy.object));
+    const created = policy.object.metadata?.creationTimestamp;
+    const changed = inForce?.generation === 1 ? created : inForce && checksSinceOf(inForce, policy.object);
     statuses.push({
       policy: describePolicy(ref),
       owner: ownerOf(policy.object, ['spec']),
       generation: generationOf(policy.object),
-      createdMs: parseTimestampMs(policy.object.metadata?.creationTimestamp ?? ''),
-      changedMs: checksChangedMs(inForce, policy.object),
+      createdMs: parseTimestampMs(created ?? ''),
+      changedMs: parseTimestampMs(changed ?? '') ?? Infinity,
       conditions: policy.object.status?.conditions ?? [],
       releaseDeniedIn: policy.object.status?.releaseDeniedIn ?? [],
     });

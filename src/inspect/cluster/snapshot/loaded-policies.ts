@@ -60,7 +60,7 @@ export interface ReportedPolicyStatus {
   readonly owner: Owner | null;
   readonly generation: number;
   readonly createdMs: number | null;
-  /** When the policy's checks last changed. */
+  /** When the policy's checks last changed. Infinity if its status does not say so yet. */
   readonly changedMs: number;
   readonly conditions: NonNullable<PolicyStatus['conditions']>;
   readonly releaseDeniedIn: readonly string[];

@@ -68,10 +68,11 @@ async function ask({ clients, earlier, edits }: Story): Promise<MayEnforceReport
   const cluster: Installation = {
     ...recorded,
     ...(clients[0]?.namespace === 'team' && { lease }),
+    earlierPolicies: earlier,
     metadata: {
       team: { labels },
       ...mapPolicies(earlier, () => old),
-      ...mapPolicies(edits, () => ({ ...old, generation: 2, managedFields: [{ time: time(10) }] })),
+      ...mapPolicies(edits, () => ({ ...old, generation: 2 })),
     },
     statuses: mapPolicies(earlier, (each, path) => {
       const parsed = parsePolicy({ ref: refOf(path), generation: 1, spec: each });

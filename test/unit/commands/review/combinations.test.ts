@@ -62,7 +62,7 @@ it('every period under leases-only in log files counts, in whichever order they 
   await fc.assert(property, { numRuns: cases(60) });
 });
 
-it('each young policy that adds a check is named, whichever others came before or after it', async () => {
+it('the youngest policy that adds a check is named, whichever others came before or after it', async () => {
   const specs = {
     deletion: { deletion: 'Deny' },
     renewals: { inspectRenewals: true },
@@ -70,8 +70,11 @@ it('each young policy that adds a check is named, whichever others came before o
     note: { message: 'ask us' },
   };
   const names = Object.keys(specs) as (keyof typeof specs)[];
-  const dated = fc.record({ name: fc.constantFrom(...names), age: fc.constantFrom(60, 120, 2 * week) });
-  const policies = fc.uniqueArray(dated, { selector: ({ name }) => name, minLength: 3 });
+  const dated = fc.record({ name: fc.constantFrom(...names), age: fc.constantFrom(60, 120, 180, 2 * week) });
+  const policies = fc.uniqueArray(dated, {
+    comparator: (a, b) => a.name === b.name || a.age === b.age,
+    minLength: 3,
+  });
   const property = fc.property(policies, async (all) => {
     const { review } = await install({
       ...afterRollout(),
@@ -83,8 +86,9 @@ it('each young policy that adds a check is named, whichever others came before o
     const { out } = await review({ mayEnforce: true, output: 'json' });
     const { unwatched } = JSON.parse(out) as MayEnforceReport;
     const adding = all.filter(({ name, age }) => name !== 'note' && age < week);
-    expect(new Map(unwatched.map(({ policy, since }) => [policy, since]))).toEqual(
-      new Map(adding.map(({ name, age }) => [`lockpolicy/team/${name}`, time(age)])),
+    const youngest = adding.toSorted((a, b) => a.age - b.age).slice(0, 1);
+    expect(unwatched).toMatchObject(
+      youngest.map(({ name, age }) => ({ policy: `lockpolicy/team/${name}`, since: time(age) })),
     );
   });
   await fc.assert(property, { numRuns: cases(50) });

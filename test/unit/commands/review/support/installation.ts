@@ -9,6 +9,7 @@ import { runReviewCommand } from '../../../../../src/commands/review/review.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/review/show.ts';
 import { fencePolicyNamePrefix } from '../../../../../src/features/fences/objects.ts';
 import { messageOf } from '../../../../../src/runtime/errors.ts';
+import type { PolicyRef } from '../../../../../src/policy/policy-ref.ts';
 import { apiVersion } from '../../../../../src/policy/api.ts';
 import type { RejectionRecord } from '../../../../../src/webhook/log/record-schema.ts';
 import { violationLogMessages, processStartLogMessage } from '../../../../../src/webhook/log/record.ts';
@@ -29,6 +30,10 @@ import { Cluster } from '../../../../support/inspect/cluster.ts';
 import { fakeIo, sources, tempFile } from '../../../../support/commands/review.ts';
 import { ownWebhookConfigurationApiPath } from '../../../../support/paths.ts';
 import type { CommandIo } from '../../../../../src/commands/cli/io.ts';
+import { PolicyStore } from '../../../../../src/policy/store.ts';
+import { labelsOf } from '../../../../../src/kube-client/resource.ts';
+import { textAt } from '../../../../../src/core/locks/json.ts';
+import { NotingReplica } from '../../../../support/policy/noting-replica.ts';
 
 export const podsPath = '/api/v1/namespaces/lockwarden-system/pods';
 export const week = 7 * 1_440;
@@ -91,6 +96,8 @@ export interface Installation {
   readonly policies?: Readonly<Record<string, object>>;
   /** More metadata for policies and namespaces, by their names. A policy is an hour old by default. */
   readonly metadata?: Readonly<Record<string, object>>;
+  /** The policies as they were created, if they were all edited ten minutes ago. */
+  readonly earlierPolicies?: Readonly<Record<string, object>>;
   readonly statuses?: Readonly<Record<string, object>>;
   readonly isEnforcing?: boolean;
   /** The version of `lockwarden install` that has made it. */
@@ -163,7 +170,10 @@ export async function install(installation: Installation): Promise<Commands> {
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
       { metadata: { name: 'fence' }, spec: { policyName: `${fencePolicyNamePrefix}team.orders` } },
     ]);
-  const text = summary === 'damaged' ? '{' : JSON.stringify({ ...emptySummary(), ...summary });
+  const text =
+    summary === 'damaged'
+      ? '{'
+      : JSON.stringify({ ...emptySummary(), checks: notedChecksOf(installation), ...summary });
   if (summary !== undefined)
     cluster.objects.set(objectPath(summaryConfigMapRef('lockwarden-system')), {
       data: { [summaryDataKey]: text },
@@ -180,6 +190,34 @@ export async function install(installation: Installation): Promise<Commands> {
     show: (uid, options = {}) =>
       resultOf((io) => runReviewShowCommand({ ...common, uid, output: 'text', ...options }, io)),
   };
+}
+
+/** The notes of a replica that has run for weeks, and has seen each policy being created. */
+function notedChecksOf({
+  policies = {},
+  earlierPolicies = policies,
+  metadata = {},
+}: Installation): ActivitySummary['checks'] {
+  const store = new PolicyStore('lockwarden-system');
+  for (const name of ['team', 'kube-system', 'lockwarden-system'])
+    store.putNamespace(name, labelsOf({ metadata: metadata[name] }));
+  const replica = new NotingReplica(store, ago(4 * week));
+  const showAt = (atMs: number, specs: readonly (readonly [string, object])[]): void => {
+    for (const [path, spec] of specs) store.put({ ref: policyRefOf(path), generation: 1, spec });
+    replica.look(atMs);
+  };
+  const createdMsOf = ([path]: [string, object]): number =>
+    Date.parse(textAt(metadata[path], 'creationTimestamp') || time(60));
+  const created = Object.entries(earlierPolicies).toSorted((a, b) => createdMsOf(a) - createdMsOf(b));
+  for (const [atMs, specs] of Map.groupBy(created, createdMsOf)) showAt(atMs, specs);
+  showAt(ago(10), Object.entries(policies));
+  replica.look(t0);
+  return replica.save(undefined);
+}
+
+export function policyRefOf(path: string): PolicyRef {
+  const [name = '', namespace = ''] = path.split('/').toReversed();
+  return { kind: namespace === '' ? 'ClusterLockPolicy' : 'LockPolicy', namespace, name };
 }
 
 export const clockAtT0 = { ...systemClock(), wallMs: (): number => t0 };
