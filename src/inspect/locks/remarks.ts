@@ -24,13 +24,6 @@ export function untimedWarning(held: LockRecord | null): string | null {
   return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
 
-/**
- * LIMIT: a leader that cannot renew goes on working for at least this share of its lease. A lock does not show the renew deadline, so the
- * share is lower than the four fifths of client-go's defaults, and does not accuse a program that stops early.
- */
-const workingShareMin = 2 / 3;
-
-/** Warns of a lease that is not protected at all, or not until its leader stops. */
 export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: number): string | null {
   const leaseDurationMs = held?.leaseDurationMs ?? null;
   if (held?.renewTime == null || leaseDurationMs === null) return null;
@@ -38,6 +31,18 @@ export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: numbe
     return `its lease of ${formatSeconds(leaseDurationMs)} is no longer than the tolerance of ${formatSeconds(toleranceMs)}, so it is not protected: make it longer`;
   if (leaseDurationMs <= toleranceMs + stampResolutionMs)
     return `of its lease of ${formatSeconds(leaseDurationMs)} only ${formatSeconds(leaseDurationMs - toleranceMs)} is protected, and nothing by a replica that has just started: make it longer`;
+  return null;
+}
+
+/**
+ * LIMIT: a leader that cannot renew goes on working for at least this share of its lease. A lock does not show the renew deadline, so the
+ * share is lower than the four fifths of client-go's defaults, and does not accuse a program that stops early.
+ */
+const workingShareMin = 2 / 3;
+
+/** Warns of an election whose lease is not protected until its leader stops. */
+export function leaseOpensEarlyWarning(held: LockRecord, toleranceMs: number): string | null {
+  const leaseDurationMs = held.leaseDurationMs ?? Infinity;
   const protectedMs = Math.max(0, leaseDurationMs - toleranceMs - 2 * stampResolutionMs);
   if (!hasElectionLease(held) || protectedMs >= leaseDurationMs * workingShareMin) return null;
   return `its lease of ${formatSeconds(leaseDurationMs)} may be open to takeovers ${formatSeconds(protectedMs)} after a renewal, when a leader that cannot renew usually still works: make it ${formatSeconds(leaseDurationMs - protectedMs)} longer than the renew deadline and the retry period together`;

@@ -28,6 +28,7 @@ import { electionRiskFindings, findingsOf } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import {
   clockSkewWarning,
+  leaseOpensEarlyWarning,
   leaseTooShortWarning,
   leaseTooLongWarning,
   lateRenewalWarning,
@@ -220,7 +221,11 @@ function durations(held: LockRecord, settings: Settings, history: LockHistory): 
     if (max !== null && leaseMs > max)
       return `its lease of ${formatSeconds(leaseMs)} is longer than the ${formatSeconds(max)} that ${policy} allows`;
   }
-  return leaseTooShortWarning(held, settings.toleranceMs) ?? lateRenewalWarning(history, leaseMs);
+  return (
+    leaseTooShortWarning(held, settings.toleranceMs) ??
+    lateRenewalWarning(history, leaseMs) ??
+    leaseOpensEarlyWarning(held, settings.toleranceMs)
+  );
 }
 
 /** Whether a finding is about one of lockwarden's own locks, and only a symptom of its outage. Commands report the outage instead. */

@@ -107,6 +107,10 @@ describe('a listed lock', () => {
     [{ durationS: null }, /^untimed: it is held without a duration/],
     [{ durationS: 1, renewedAgoMs: 0 }, /^durations: its lease of 1 s is no longer/],
     [{ durationS: 1, renewedAgoMs: 60_000 }, /^expired: /],
+    [
+      { durationS: 5, renewedAgoMs: 0 },
+      /^durations: its lease of 5 s may be open to takeovers 2 s after a renewal/,
+    ],
     [{ durationS: 2, renewedAgoMs: 0 }, /^durations: of its lease of 2 s only 1 s is protected/],
     [{ durationS: 5 }, /^durations: .* shorter than the 10 s that clusterlockpolicy\/all asks for/, bounded],
     [{ durationS: 90 }, /^durations: .* longer than the 60 s that clusterlockpolicy\/all allows/, bounded],
