@@ -19,7 +19,7 @@ export function addReviewCommands(program: CliCommand): void {
     .option('-f, --follow', 'keep printing new rejections', false)
     .option(
       '--limit <count>',
-      'how many of the newest to show; the default prefers thefts to harmless writes',
+      'how many of the newest to show; the default is only for tables, and prefers thefts to harmless writes',
       defaultLimit,
     )
     .hook('preAction', withoutDefault('limit'))
@@ -127,7 +127,7 @@ namespace or lock that is in no record and that the cluster shows not to exist.
 
 Exit codes:
   0  the logs were read; with --may-enforce, the answer is yes
-  1  they could not be read, or --fail-on has seen nothing or not all of --since;
+  1  they could not be read, an export is not whole, or --fail-on has seen nothing or not all of --since;
      with --may-enforce, the answer is not known
   2  wrong usage
   3  --fail-on found a violation that was no dry run; with --may-enforce, the answer is no`;

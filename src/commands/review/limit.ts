@@ -1,2 +1,2 @@
-/** LIMIT: the default of `review --limit`, which is a few screens of violations. */
+/** LIMIT: the default of `review --limit` for tables, which is a few screens of violations. */
 export const defaultLimit = '200';

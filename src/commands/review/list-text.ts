@@ -82,7 +82,7 @@ function verdict({ matches, reading }: RejectionList): string {
     const outcomes = [...Map.groupBy(matches, describeOutcome)].map(
       ([name, each]) => `${countWrites(each)} ${name}`,
     );
-    return `${describeCount(matches, 'write')} broke a rule: ${outcomes.join(', ')}.`;
+    return `${capitalised(describeCount(matches, 'write'))} broke a rule: ${outcomes.join(', ')}.`;
   }
   const others = reading.rejections + reading.summarised.length;
   const { coverage } = reading;

@@ -89,13 +89,11 @@ export async function listViolations(
     await withKubeClient(kubeconfigOf(sources), (client) => requireLock(client, lock));
   const mayMissFences = matches.length === 0 && (await clusterMayHaveFences(sources));
   const hasRepeatsOutside = matches.some((each) => !isWithinPeriod(each, sources.period));
-  printList(
-    { hasRepeatsOutside, matches, shown, leftOut, reading, filters, source, missingNamespace, mayMissFences },
-    options.output,
-    io,
-  );
+  const doubts = { hasRepeatsOutside, missingNamespace, mayMissFences };
+  printList({ matches, shown, leftOut, reading, filters, source, ...doubts }, options.output, io);
 
   if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeForFindings;
+  if (leftOut > 0) requireWholeExport(options, shown.length);
   if (failOn.some((enforcement) => foundAmongSeveral.has(enforcement)))
     io.stderr.write(
       `lockwarden: --fail-on leaves out the records of ${severalIdentities}, which may include this holder\n`,
@@ -105,6 +103,22 @@ export async function listViolations(
   const advice = wasKindExcluded ? excludedKindAdvice : whyUnseen(ignoringRepeats(reading.coverage), options);
   if (advice === null) return 0;
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
+}
+
+/** Fails for an export that lacks violations, unless the user has asked for that. @throws LockwardenError */
+function requireWholeExport({ output, limit }: ListOptions, exported: number): void {
+  if (!isExport(output) || limit !== undefined) return;
+  const advice = 'export shorter periods, with --since and --until';
+  throw new LockwardenError(
+    'StorageFailed',
+    `the export is not whole, because it has room for only ${exported} of these violations; ${advice}`,
+  );
+}
+
+export function isExport(
+  output: RejectionOutputFormat,
+): output is Exclude<RejectionOutputFormat, 'table' | 'wide'> {
+  return output !== 'table' && output !== 'wide';
 }
 
 /** Says how another command reads the same logs. Standard input cannot be read twice, so `FILE` stands for a saved copy. */
@@ -168,7 +182,7 @@ function namesLock({ record }: LockLogEntry, lock: ParsedLockArgument | null): b
 
 function printList(list: RejectionList, output: RejectionOutputFormat, io: CommandIo): void {
   const { shown, leftOut, reading, filters } = list;
-  if (output === 'table' || output === 'wide') {
+  if (!isExport(output)) {
     io.stdout.write(rejectionListText(list, layoutOf(output, io)));
     return;
   }

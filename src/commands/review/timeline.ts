@@ -71,6 +71,10 @@ export async function runReviewTimelineCommand(options: TimelineOptions, io = pr
     );
   }
   if (goneLogs !== null) readerIo.onCaveat(describeGoneLogs(goneLogs));
+  if (newest.leftOut > 0)
+    readerIo.onCaveat(
+      `the ${countWithNoun(newest.leftOut, 'oldest record is', 'oldest records are')} left out; give a shorter period, with --since`,
+    );
   const hasPeriod = options.since !== undefined || options.until !== undefined;
   const timeline = timelineOf(lock, { entries, losses, coverage }, hasPeriod ? sources.period : null);
   if (options.output === 'json') {

@@ -38,12 +38,16 @@ export function countWrites(rejections: readonly LoggedViolation[]): number {
   return rejections.reduce((sum, { record }) => sum + record.count, 0);
 }
 
-/** Words the number of writes, as in `3 writes` or `3 writes and 1 dry run`. */
+/**
+ * Words the number of writes, as in `3 writes` or `about 30 writes and 1 dry run`. A count with repeats is not exact, because the API server
+ * checks a write again if the holder has renewed meanwhile, and that looks like a repeat.
+ */
 export function describeCount(rejections: readonly LoggedViolation[], noun: string): string {
   const real = countWrites(rejections.filter(({ record }) => !record.dryRun));
   const dry = countWrites(rejections) - real;
   const parts = [real > 0 && countWithNoun(real, noun), dry > 0 && countWithNoun(dry, 'dry run')];
-  return parts.filter(Boolean).join(' and ');
+  const hasRepeats = rejections.some(({ record }) => record.count > 1 && !isReplayed(record));
+  return `${hasRepeats ? 'about ' : ''}${parts.filter(Boolean).join(' and ')}`;
 }
 
 /** Whether `lockwarden replay` found the violation in an audit log. Such a write was not really rejected. */
