@@ -430,3 +430,9 @@ function textOf(value: object): string {
   texts.set(value, text);
   return text;
 }
+
+/** Whether the policy has lockwarden release the lock of a dead holder. */
+export function releasesEarly(effective: EffectivePolicy | null): boolean {
+  const action = effective?.deadHolder.action;
+  return action === 'Release' || action === 'ReleaseSilent';
+}

@@ -7,7 +7,8 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import { anchorObjects, hasAnchor, fenceAnchorName } from '../../webhook/registration/anchors.ts';
 import { isValidName } from '../../policy/names.ts';
-import { fenceObjects } from '../../features/fences/objects.ts';
+import type { AdmissionPolicyBinding } from '../../kube-client/objects.ts';
+import { emptiedBindingsOf, fenceObjects } from '../../features/fences/objects.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
@@ -45,14 +46,17 @@ export async function runFenceCommand(
   const print = manifestFormatters[options.output];
   const named = namespaceInVariable(io);
   const fences = await readFencesFromFiles(options.files, io);
-  const { anchorServer, installedIn } = await askCluster(options, isPiped);
+  const { anchorServer, installedIn, bindings } = await askCluster(options, isPiped);
   const ownNamespace = named ?? installedIn ?? defaultOwnNamespace;
   const anchor = anchorServer === null ? anchorObjects('Validating', fenceAnchorName) : [];
   const aboutAnchor =
     anchorServer === null ? keepAnchor : `the anchor is left out, because ${printable(anchorServer)} has one`;
   for (const note of [aboutExpiredLock(), aboutAnchor, aboutSuspension(ownNamespace, installedIn)])
     io.stderr.write(`lockwarden: ${note}\n`);
-  const objects = fences.flatMap((fence) => fenceObjects(fence, ownNamespace));
+  const objects = fences.flatMap((fence) => [
+    ...fenceObjects(fence, ownNamespace),
+    ...emptiedBindingsOf(fence, bindings),
+  ]);
   io.stdout.write(print([...anchor, ...objects]));
   return 0;
 }
@@ -78,18 +82,19 @@ function isPipe(stream: object): boolean {
   return stats !== null && (stats.isFIFO() || stats.isSocket());
 }
 
-/** What the cluster already has. Each field is null if it has none, or was not or cannot be asked. */
+/** What the cluster already has. Each field is null or empty if it has none, or was not or cannot be asked. */
 interface ClusterFacts {
   /** The URL of the API server whose anchor makes another one needless. */
   readonly anchorServer: string | null;
   /** lockwarden's namespace. */
   readonly installedIn: string | null;
+  readonly bindings: readonly AdmissionPolicyBinding[];
 }
 
 async function askCluster(flags: KubeconfigFlags, isPiped: boolean): Promise<ClusterFacts> {
   // An unreachable cluster is an error only if the user has named it, and the output is about to be applied.
   const isNeeded = isPiped && (flags.kubeconfig ?? flags.context) !== undefined;
-  const ask = async (question: (client: KubeClient) => Promise<string | null>): Promise<string | null> => {
+  const ask = async <T>(question: (client: KubeClient) => Promise<T | null>): Promise<T | null> => {
     try {
       return await withKubeClient(kubeconfigOf(flags), (client) =>
         question({ ...client, request: (request) => client.request({ ...request, timeoutMs }) }),
@@ -99,14 +104,17 @@ async function askCluster(flags: KubeconfigFlags, isPiped: boolean): Promise<Clu
       throw error;
     }
   };
+  const found = await ask(readAdmission);
   return {
+    bindings: found?.bindings ?? [],
     // A pipe may end in `kubectl delete`, so it gets no needless anchor. A file always gets one, because it may be applied to any cluster.
-    anchorServer: isPiped ? await ask(serverWithAnchor) : null,
+    anchorServer:
+      isPiped && found !== null && hasAnchor(found.policies, found.bindings) ? found.server : null,
     installedIn: await ask(findOwnNamespace),
   };
 }
 
-async function serverWithAnchor(client: KubeClient): Promise<string | null> {
+async function readAdmission(client: KubeClient) {
   const found = await readAdmissionPolicies(client, { timeoutMs });
-  return found !== null && hasAnchor(found.policies, found.bindings) ? client.server : null;
+  return found && { ...found, server: client.server };
 }

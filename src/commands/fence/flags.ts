@@ -70,4 +70,4 @@ It needs the permission to impersonate the ServiceAccount and its pods, which th
 
 Exit codes:
   0  the holder’s write passed, and those of the other candidates were rejected
-  3  that was not proven, as with a fence that only warns`;
+  3  that was not proven, or only in part, as with a fence that only warns`;

@@ -29,7 +29,7 @@ interface FenceProveOptions extends KubeconfigFlags {
   readonly server: readonly string[];
 }
 
-/** Tests the fences and prints the results. Resolves to 0 if every fence is at least partly proven, else to 3. */
+/** Tests the fences and prints the results. Resolves to 0 if every fence is wholly proven, else to 3. */
 export async function runFenceProveCommand(options: FenceProveOptions, io: CommandIo): Promise<number> {
   const insecure = options.server.find((server) => !/^https:\/\/[^/]/.test(server));
   if (insecure !== undefined)
@@ -47,16 +47,20 @@ export async function runFenceProveCommand(options: FenceProveOptions, io: Comma
     const table = tableOf({ fences, servers }, terminalWidth(io.stdout));
     const verdicts = proofs.flatMap(verdictLines).map((line) => printable(line));
     io.stdout.write(joinParagraphs([verdicts.join('\n'), table.print(trials), nextStep(proofs)]));
-    return proofs.every(({ isProven }) => isProven) ? 0 : 3;
+    return proofs.every(isWhollyProven) ? 0 : 3;
   });
 }
 
+function isWhollyProven({ isProven, isComplete, mayImpersonate }: FenceProof): boolean {
+  return isProven && isComplete && mayImpersonate === false;
+}
+
 function verdictLines(proof: FenceProof): readonly string[] {
-  const { fence, isProven, isComplete, mayImpersonate, notes, trials } = proof;
+  const { fence, isProven, notes, trials } = proof;
   const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
   // All dry runs of a fence usually fail for the same reason.
   const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
-  const proven = isComplete && mayImpersonate === false ? 'proven' : 'only partly proven';
+  const proven = isWhollyProven(proof) ? 'proven' : 'only partly proven';
   const verdict = `${describeFence(fence)} is ${isProven ? proven : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
   return [verdict, ...reasons.map((note) => `  ${note}`), ...(isProven ? [describeTrials(trials)] : [])];
 }

@@ -2,7 +2,12 @@
 import type { LockRef } from '../../core/lock.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { isGuessedElsewhere } from '../../inspect/cluster/snapshot/pods/pod-index.ts';
-import { rowProblemsOf, shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import {
+  isFreeWithoutGap,
+  rowProblemsOf,
+  shownFindingsOf,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
 import { protectionStates } from '../../features/protection/protection.ts';
 import { clockOffsetCell, durationCell, emptyCell } from '../../text/print/cells.ts';
 import type { Column } from '../../text/print/table.ts';
@@ -75,8 +80,10 @@ export function holderCell(row: LockRow): string {
   return row.pod === null ? (row.holder ?? emptyCell) : podCell(row);
 }
 
-export function protectionCell({ protection, hasLease }: LockRow): string {
+export function protectionCell(row: LockRow): string {
+  const { protection, hasLease } = row;
   if (!hasLease && protection !== 'FailingClosed') return 'none: no lease';
+  if (isFreeWithoutGap(row)) return 'free';
   return protection === null ? 'not known' : protectionStates[protection][0];
 }
 

@@ -11,6 +11,7 @@ import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
 import { lockoutProblem } from '../../inspect/cluster/checks/causes.ts';
 import {
+  isFreeWithoutGap,
   exposingGapsOf,
   gapsThatMatter,
   isAbandonedLock,
@@ -92,6 +93,7 @@ export function locksHeadline(listing: LockListing): string {
 
 const countedStates = [
   ...protectionOrder.map((state) => protectionStates[state][0]),
+  'free',
   'abandoned',
   'without a lease',
   'excluded on purpose',
@@ -114,8 +116,8 @@ function countedStateOf(row: LockRow): CountedState {
   if (!row.hasLease) return 'without a lease';
   if (isExcludedByDesign(row)) return 'excluded on purpose';
   if (row.protection === null) return 'not known';
-  const isLeftover = isAbandonedLock(row) && gapsThatMatter(row).length === 0;
-  return isLeftover ? 'abandoned' : protectionStates[row.protection][0];
+  if (isAbandonedLock(row) && gapsThatMatter(row).length === 0) return 'abandoned';
+  return isFreeWithoutGap(row) ? 'free' : protectionStates[row.protection][0];
 }
 
 function canBeStolen(row: LockRow): boolean {

@@ -37,7 +37,7 @@ export interface PreflightOptions extends KubeconfigFlags {
 type Namespaces = Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>;
 
 /**
- * Checks the writes and prints the report. Resolves to 3 if one would be rejected, else to 0.
+ * Checks the writes and prints the report. Resolves to 3 if one would be rejected, to 1 if no lock was checked, and else to 0.
  *
  * @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched
  */
@@ -61,7 +61,8 @@ export async function runPreflightCommand(options: PreflightOptions, io: Command
     const layout = { ...terminalLook(io.stdout, io.env), wide: output === 'wide' };
     io.stdout.write(renderPreflightReport(report, layout));
   }
-  return report.conclusion.denied === 0 ? 0 : exitCodeForFindings;
+  if (report.conclusion.denied > 0) return exitCodeForFindings;
+  return report.locks.some(({ guarded }) => guarded) ? 0 : 1;
 }
 
 function isData(output: PreflightOptions['output']): output is DataFormat {

@@ -1,5 +1,5 @@
 /** Builds the objects that enforce a fence: a ValidatingAdmissionPolicy whose parameter is the lock, and its bindings. */
-import type { AdmissionObject } from '../../webhook/registration/admission-paths.ts';
+import { metadataNameOf, type AdmissionObject } from '../../webhook/registration/admission-paths.ts';
 import type {
   AdmissionPolicy,
   AdmissionPolicyBinding,
@@ -111,6 +111,33 @@ function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
     return admissionBinding(admissionMetadataOf('fence', name), { ...spec, matchResources });
   });
 }
+
+/**
+ * Replaces the stored bindings that a fence no longer needs by ones that select nothing. `kubectl apply` deletes nothing, so the entries
+ * that were removed from `writes` would otherwise stay in force.
+ */
+export function emptiedBindingsOf(
+  fence: LockFence,
+  stored: readonly AdmissionPolicyBinding[],
+): readonly AdmissionPolicyBinding[] {
+  const needed = bindingsOf(fence);
+  const neededNames = needed.map(metadataNameOf);
+  const policyName = fencePolicyName(fence);
+  const names = stored.filter(({ spec }) => spec?.policyName === policyName).map(metadataNameOf);
+  const matchResources = { ...resourcesOf(fence.writes), objectSelector: selectsNothing };
+  return names
+    .filter((name) => name.startsWith(policyName) && !neededNames.includes(name))
+    .map((name) =>
+      admissionBinding(admissionMetadataOf('fence', name), { ...needed[0]?.spec, matchResources }),
+    );
+}
+
+const selectsNothing = {
+  matchExpressions: ['Exists', 'DoesNotExist'].map((operator) => ({
+    key: 'lockwarden.dev/unused',
+    operator,
+  })),
+};
 
 function ruleOf({ apiGroups = [''], resources }: FenceEntry): ResourceRule {
   return {

@@ -4,7 +4,7 @@ import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { lockRecordOf } from '../../../core/time/stamps.ts';
 import { HolderFenceChecker } from '../../../features/failover/fences.ts';
-import type { EffectivePolicy } from '../../../policy/effective.ts';
+import { releasesEarly, type EffectivePolicy } from '../../../policy/effective.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { findLegacyKind, lookUpHolderProcess, type LockWithHolderProcess } from './one-lock.ts';
 import type { HolderPodClues } from '../snapshot/pods/holder.ts';
@@ -17,26 +17,34 @@ import { holderUnreadMessage } from '../snapshot/limits.ts';
 /** LIMIT: the lookup of a deleted pod may take a second. The processes of further holders count as unread. */
 const lookupsMax = 30;
 
-/** Looks up the holders of live locks whose pods are missing from the list of pods, or are in a namespace that was not listed. */
-export async function readMissingHolders(
+/** LIMIT: each takes up to three requests. Whether further locks would be released early is not known. */
+const releasesMax = 100;
+
+/**
+ * Looks up the holders of live locks for which the list of pods says too little: their pods are missing from it, or are in a namespace that
+ * was not listed, or their policy releases early.
+ */
+export async function readHoldersInDoubt(
   reading: ClusterReader,
   loader: LockLoader,
   store: PolicyStore,
 ): Promise<ReadonlyMap<string, HolderDetails>> {
-  const reads = loader
-    .holders()
-    .filter((each) => each.isLive && isPodMissing(each, loader.pods.index))
-    .map(async ({ lock }, rank): Promise<[string, HolderDetails]> => {
-      if (rank >= lookupsMax) return [describeLock(lock), { process: 'unread' }];
-      const found = await lookUpHolderProcess(
-        reading.client,
-        loader.locks,
-        lock,
-        reading.clock.monotonicMs(),
-      );
-      return [describeLock(lock), await readHolderDetails(reading, lock, found, store.effectiveFor(lock))];
-    });
-  return new Map(await Promise.all(reads));
+  const live = loader.holders().filter(({ isLive }) => isLive);
+  const missing = live.filter((each) => isPodMissing(each, loader.pods.index));
+  const released = live.filter(
+    (each) => releasesEarly(store.effectiveFor(each.lock)) && !missing.includes(each),
+  );
+  const unread = missing
+    .slice(lookupsMax)
+    .map(({ lock }) => [describeLock(lock), { process: 'unread' }] as const);
+  const reads = [...missing.slice(0, lookupsMax), ...released.slice(0, releasesMax)].map(async ({ lock }) => {
+    const found = await lookUpHolderProcess(reading.client, loader.locks, lock, reading.clock.monotonicMs());
+    return [
+      describeLock(lock),
+      await readHolderDetails(reading, lock, found, store.effectiveFor(lock)),
+    ] as const;
+  });
+  return new Map<string, HolderDetails>([...unread, ...(await Promise.all(reads))]);
 }
 
 function isPodMissing(holder: HolderPodClues, index: PodIndex): boolean {

@@ -14,14 +14,14 @@ import { hasCamelLabel } from '../../locks/client-form.ts';
 import { recordClockSkew } from '../snapshot/clocks.ts';
 import { readFenceNames, readInvalidFences } from './fences.ts';
 import { readHealthObjects } from './health-objects.ts';
-import { readMissingHolders } from './holder-details.ts';
+import { readHoldersInDoubt } from './holder-details.ts';
 import { LockLoader } from './lock-loader.ts';
 import type { HolderPodClues } from '../snapshot/pods/holder.ts';
 import { isGuessedElsewhere } from '../snapshot/pods/pod-index.ts';
 import { loadPolicies, requirePolicies } from './policies.ts';
 import type { ReadScope } from './read.ts';
 import { ClusterReader } from './cluster-reader.ts';
-import { releasesEarly } from '../rows/claims.ts';
+import { releasesEarly } from '../../../policy/effective.ts';
 import { readNoPods, readPodTrouble } from './rollout.ts';
 import { readFindingEvidence } from './findings/read-findings.ts';
 import {
@@ -170,7 +170,7 @@ export async function readLockContext(
     durationless: loader.durationless.found,
     accounts: accounts ?? new Map(),
     releaseStops: releaseStops ?? new Map(),
-    ...(only === undefined && { holderDetails: await readMissingHolders(reading, loader, store) }),
+    ...(only === undefined && { holderDetails: await readHoldersInDoubt(reading, loader, store) }),
     limits: reading.takeLimits(),
   };
 }

@@ -29,7 +29,7 @@ import {
   type Protection,
 } from '../../../features/protection/protection.ts';
 import { theftMethodsFor, type TheftTarget } from '../../../features/protection/thefts.ts';
-import type { EffectivePolicy } from '../../../policy/effective.ts';
+import { releasesEarly } from '../../../policy/effective.ts';
 import { defaultDeadHolder } from '../../../policy/policy.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { isReleaseDenied } from '../snapshot/loaded-policies.ts';
@@ -99,12 +99,6 @@ export function isClosedToCandidates(snapshot: ClusterSnapshot, lock: LockRef): 
   return protectionIn({ ...snapshot, own: { ...own, installation } }, lock)?.state === 'FailingClosed';
 }
 
-/** Whether the policy has lockwarden release the lock of a dead holder. */
-export function releasesEarly(effective: EffectivePolicy | null): boolean {
-  const action = effective?.deadHolder.action;
-  return action === 'Release' || action === 'ReleaseSilent';
-}
-
 /** Forecasts the failover if a lock's holder died. Null if that is not known, or if nobody holds the lock. */
 export function failoverIn(snapshot: ClusterSnapshot, lock: LockRef): FailoverForecast | null {
   const { locks, context } = snapshot;
@@ -117,6 +111,11 @@ export function failoverIn(snapshot: ClusterSnapshot, lock: LockRef): FailoverFo
   const { obstacle } = release;
   const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
   if (needsFacts && !context.hasFacts) return null;
+  // A release depends on the holder's containers and fences.
+  const isUnread =
+    context.holderDetails !== undefined &&
+    context.holderDetails.get(describeLock(lock))?.report === undefined;
+  if (needsFacts && releasesEarly(effective) && isUnread) return null;
   // If the holder is alive, the gap until its next renewal is at least the age of its last one.
   const ageMs = snapshot.objects.nowMs - (lastRenewalStamp(state) ?? Infinity) - stampResolutionMs;
   return forecastFailover({

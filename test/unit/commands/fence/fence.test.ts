@@ -11,6 +11,8 @@ import { fence as operator, manifestWith } from '../../../support/features/fence
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { testIo } from '../../../support/commands/io.ts';
 import { admissionCollectionPathOf } from '../../../support/paths.ts';
+import { listAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { selectorMatches } from '../../../../src/policy/selector.ts';
 
 const file = (lock: string): string => `apiVersion: v1
 kind: ConfigMap
@@ -149,5 +151,31 @@ describe('the anchor', () => {
     vi.stubEnv('KUBECONFIG', missing);
     expect(await isPrinted(true, {})).toBe(true);
     await expect(isPrinted(true, { kubeconfig: missing })).rejects.toThrow('does not exist');
+  });
+});
+
+describe('a fence that was applied by hand with more entries', () => {
+  let cluster: Cluster;
+  const { kubeconfig } = clusterPerTest((started) => (cluster = started));
+
+  it('gets bindings that select nothing in place of those of the removed entries', async () => {
+    const writes = ['team', 'other'].map((name) => ({ resources: ['configmaps'], namespaces: [name] }));
+    const [, first, second] = fenceObjects({ ...operator, writes }, 'lockwarden-system');
+    const [, ofOther] = fenceObjects({ ...operator, name: 'other' }, 'lockwarden-system');
+    cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
+      first!,
+      second!,
+      ofOther!,
+    ]);
+    const io = testIo({ input: file('operator') });
+    await runFenceCommand({ files: ['-'], output: 'json', kubeconfig }, io, true);
+    const items = listAt(JSON.parse(io.text), 'items');
+    expect(items.slice(-2).map((each) => textAt(each, 'metadata', 'name'))).toEqual(
+      [first, second].map((each) => each?.metadata?.name),
+    );
+    const selector = objectAt(items.at(-1), 'spec', 'matchResources', 'objectSelector');
+    expect([{}, { 'lockwarden.dev/unused': 'x' }].map((labels) => selectorMatches(selector, labels))).toEqual(
+      [false, false],
+    );
   });
 });

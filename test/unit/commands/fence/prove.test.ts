@@ -179,7 +179,7 @@ describe('fence prove', () => {
     };
     for (const named of [resources, ['*']]) {
       io = testIo({ input: JSON.stringify(manifestWith({ writes: [{ resources: named }] })) });
-      expect(await prove()).toBe(0);
+      expect(await prove()).toBe(isValid ? 0 : 3);
       expect(io.text).toMatch(text);
     }
   });
@@ -191,7 +191,7 @@ describe('fence prove', () => {
       asked.url.pathname.endsWith('/rolebindings')
         ? { status: 403, body: failure(403, 'Forbidden', 'x') }
         : answer(asked);
-    expect(await prove()).toBe(0);
+    expect(await prove()).toBe(3);
     expect(io.text).toMatch(/is only partly proven:\n.*may impersonate.*is not known/);
   });
 
@@ -202,7 +202,7 @@ describe('fence prove', () => {
       asked.url.pathname.endsWith('/subjectaccessreviews')
         ? { status: 201, body: { status: { allowed: true } } }
         : answer(asked);
-    expect(await prove()).toBe(0);
+    expect(await prove()).toBe(3);
     expect(io.text).toMatch(/is only partly proven:\n.*`operator` may impersonate/);
   });
 

@@ -149,7 +149,7 @@ describe('lockwarden preflight --audit-log', () => {
   it('looks at one namespace on request', async () => {
     const auditLog = [fileOf(stolen)];
     const { exitCode, text } = await run({ auditLog, namespace: 'another' });
-    expect(exitCode).toBe(0);
+    expect(exitCode).toBe(1);
     expect(text).toContain('the audit log holds no write to a lock in the namespace another');
   });
 
@@ -179,7 +179,7 @@ describe('lockwarden preflight --audit-log', () => {
       'never advises to log the data of ConfigMaps, with %j',
       async (flags) => {
         const { exitCode, text, errors } = await run({ auditLog: logWith('', 'configmaps'), ...flags });
-        expect(exitCode).toBe(0);
+        expect(exitCode).toBe('namespace' in flags ? 1 : 0);
         expect(text).toContain('1 of configmaps at Metadata');
         expect(text + errors).not.toContain('RequestResponse');
       },
@@ -188,7 +188,7 @@ describe('lockwarden preflight --audit-log', () => {
     it('blames the level only in the namespace of that Lease', async () => {
       const auditLog = logWith('coordination.k8s.io', 'leases');
       await expect(run({ auditLog, namespace: 'another' })).rejects.toThrow('RequestResponse');
-      expect((await run({ auditLog, namespace: 'third' })).exitCode).toBe(0);
+      expect((await run({ auditLog, namespace: 'third' })).exitCode).toBe(1);
     });
   });
 
@@ -208,7 +208,7 @@ describe('lockwarden preflight on a cluster', () => {
   it('says if there are no locks', async () => {
     const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, patience);
     const { exitCode, text } = await run({ kubeconfig }, { interrupted });
-    expect(exitCode).toBe(0);
+    expect(exitCode).toBe(1);
     expect(text).toMatch(/^Nothing was seen: there are no locks in the cluster/);
     expect([...cluster.watches.keys()].sort()).toEqual(paths);
   });

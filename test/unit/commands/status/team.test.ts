@@ -59,7 +59,7 @@ async function status(options: Partial<StatusOptions> = {}, meanwhile?: () => vo
 describe('a team’s answer', () => {
   it('is a few lines when all is well', async () => {
     const { text, answer, errors } = await status({ wait: true });
-    expect([answer, errors]).toEqual(['0 Protected: 1 lock of team.', '']);
+    expect([answer, errors]).toEqual(['0 Protected: 1 lock of team, free.', '']);
     expect(text.split('\n').filter(Boolean)).toHaveLength(4);
   });
 
@@ -77,7 +77,7 @@ describe('a team’s answer', () => {
     expect((await status()).answer).toBe('1 Not protected: 1 lock of team, audit only.');
     expect((await status({ enforcing: false })).exitCode).toBe(0);
     const { answer } = await status({ wait: true }, () => setPolicy('team', { enforcement: 'Deny' }));
-    expect(answer).toBe('0 Protected: 1 lock of team.');
+    expect(answer).toBe('0 Protected: 1 lock of team, free.');
     expect((await status({ namespace: ownNamespace })).answer).toMatch(
       /^1 Partly protected: the default is audit/,
     );

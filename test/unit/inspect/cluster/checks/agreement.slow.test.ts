@@ -243,7 +243,8 @@ it('the commands agree', async () => {
       cluster.suspendedNamespace === 'other'
         ? outputsOf(snapshotOf({ ...cluster, suspendedNamespace: null }, hiding)).status.protected
         : status.protected;
-    expect(locksHeadline(listing).endsWith('Against theft: 1 protected.')).toBe(isLockProtected);
+    const state = row.lease === 'free' ? 'free' : 'protected';
+    expect(locksHeadline(listing).endsWith(`Against theft: 1 ${state}.`)).toBe(isLockProtected);
     expect(
       renderExplanation(explanation, 'table').includes(
         'a theft is rejected until the lease is about to expire.\n',
