@@ -16,7 +16,7 @@ export function createExistenceCheck(client: KubeClient): (lock: LockRef) => Pro
 }
 
 /** Whether the lock's object exists. Also false if the request fails or times out. */
-export async function lockExists(client: KubeClient, lock: LockRef): Promise<boolean> {
+async function lockExists(client: KubeClient, lock: LockRef): Promise<boolean> {
   const read = { timeoutMs: lookupDeadlineMs, retriesThrottled: false };
   try {
     if (lock.kind === 'Lease') {

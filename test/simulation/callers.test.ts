@@ -32,10 +32,12 @@ function gapCauses(scenario: Scenario): readonly string[] {
   return notedGaps(summary?.dropped ?? [], 'violations', null).map(({ cause }) => cause);
 }
 
+const followerOf = ({ cluster }: Scenario): Replica => cluster.replicas.find(({ leads }) => !leads)!;
+
 /** Deletes the configuration and applies it again, while a follower's watch of it stands still. API servers then call only that one. */
-async function replaceKeyUnseen(scenario: Scenario): Promise<Replica> {
+async function replaceKeyUnseen(scenario: Scenario): Promise<void> {
   const { cluster } = scenario;
-  const follower = cluster.replicas.find(({ leads }) => !leads)!;
+  const follower = followerOf(scenario);
   const former = keyOf(scenario);
   for (const watch of cluster.network.watches)
     if (watch.process === follower.process && isOfConfiguration(watch)) watch.hold(120_000);
@@ -45,7 +47,6 @@ async function replaceKeyUnseen(scenario: Scenario): Promise<Replica> {
   await scenario.within(10_000, 'a new key', () => ![null, former].includes(keyOf(scenario)));
   await scenario.wait(20_000);
   cluster.service.pinned = follower;
-  return follower;
 }
 
 test.for([
@@ -123,10 +124,12 @@ test('one that cannot read it still rejects, but reports a failure until it can,
       'review has each rejection of the time that it calls seen',
     ];
     const workload = await scenario.addWorkload();
-    const follower = await replaceKeyUnseen(scenario);
+    // The reads fail from the start, because a probe with the new key makes the replica read it.
+    const follower = followerOf(scenario);
     const { onSend } = network;
     network.onSend = (peer, request) =>
       peer.process === follower.process && isOfConfiguration(request) ? 3_600_000 : onSend(peer, request);
+    await replaceKeyUnseen(scenario);
 
     expect(await steal(scenario.cluster, workload, 'takes the lock')).toBe(false);
     await scenario.wait(30_000);
@@ -136,6 +139,8 @@ test('one that cannot read it still rejects, but reports a failure until it can,
     await scenario.within(15_000, 'the failure ends', () => failingTasks(scenario).length === 0);
     await scenario.within(30_000, 'the gap is saved', () => gapCauses(scenario).includes('KeyMissed'));
     expect(scenario.logged(keyMissedLogMessage)).not.toEqual([]);
+    // The probes have failed too, so the stand-in rejects thefts until the heartbeat is back.
+    await scenario.wait(70_000);
     expect(await steal(scenario.cluster, workload, 'takes the lock')).toBe(false);
     await scenario.wait(1_000);
     expect(scenario.logged(writeRejectedLogMessage)).toHaveLength(1);

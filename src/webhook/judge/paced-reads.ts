@@ -5,7 +5,7 @@
 import type { MonotonicClock, Sleep } from '../../runtime/ports.ts';
 
 /** LIMIT: the pause between two reads of one object. Only calls that come in quick succession notice it. */
-export const readGapMs = 100;
+const readGapMs = 100;
 
 export class PacedReads {
   readonly #clock: MonotonicClock;
