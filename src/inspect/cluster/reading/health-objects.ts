@@ -73,13 +73,7 @@ export async function readHealthObjects(
     // The canary shows that the webhook is called right now, and the heartbeat only that it was called seconds ago.
     canary: new CanaryLeaseClient(client, namespace).probe((each) => canaryWarnings.push(...each)),
     namespaceObject: resultOrKubeError(get(client, { ...namespaces, name: namespace })).then(toObjectRead),
-    configuration: reading
-      .settle('whether lockwarden is registered is not known', readWebhookConfiguration(client, namespace))
-      .then(toObjectRead),
-    suspension: reading.object('whether lockwarden is suspended is not known', suspensionPlace(namespace)),
-    namespaceSuspensions: reading
-      .settle('which namespaces are suspended is not known', readNamespaceSuspensions(reading))
-      .then(toObjectRead),
+    ...switchReads(reading),
     standIn: Promise.all(noOpStandInObjects.map(readStandIn)),
     roster: reading.object('the reports of the replicas are not known', own(replicasConfigMapName)),
     // No verdict depends on this, so a failed read is not reported.
@@ -111,6 +105,27 @@ export async function readHealthObjects(
     ...(pods && { replicaPods: pods }),
   };
   return { ...objects, ...found, namespace, nowMs: reading.time().dateMs, limits: reading.takeLimits() };
+}
+
+/** The objects by which lockwarden is turned off or suspended. */
+export type Switches = Pick<HealthObjects, 'configuration' | 'suspension' | 'namespaceSuspensions'>;
+
+/** Reads only the switches, which is cheap enough to do every second. */
+export function readSwitches(reading: ClusterReader): Promise<Switches> {
+  return allValues(switchReads(reading));
+}
+
+function switchReads(reading: ClusterReader): { [Key in keyof Switches]: Promise<Switches[Key]> } {
+  const { client, ownNamespace: namespace } = reading;
+  return {
+    configuration: reading
+      .settle('whether lockwarden is registered is not known', readWebhookConfiguration(client, namespace))
+      .then(toObjectRead),
+    suspension: reading.object('whether lockwarden is suspended is not known', suspensionPlace(namespace)),
+    namespaceSuspensions: reading
+      .settle('which namespaces are suspended is not known', readNamespaceSuspensions(reading))
+      .then(toObjectRead),
+  };
 }
 
 /** Like `Promise.all`, but for the values of an object. */

@@ -84,42 +84,41 @@ export class WatchedCluster {
   /** Reads again the parts that are due, and returns the new snapshot. Never rejects with a KubeError. Calls must not overlap. */
   async next(): Promise<ClusterSnapshot> {
     const at = this.#scope.clock.monotonicMs();
-    // This also tests the connection, because a broken watch can stay silent for a long time.
-    const reading = await resultOrKubeError(ClusterReader.begin(this.#scope));
-    this.#isAnswered = !(reading instanceof KubeError);
+    const reading = await this.beginReading();
     const read =
       reading instanceof KubeError ? this.#withoutAnswer(reading) : await this.#readAgain(reading, at);
-    const error = this.#podError;
-    const podLimits = error === null ? [] : [{ consequence: 'pods may be out of date', error }];
-    this.#snapshot = {
-      ...read,
-      seenAt: { ...this.#loader.seenAt },
-      lockList: this.#watches.withoutEnded(read.lockList),
-      arePodsCurrent: error === null,
-      lockLimits: [...this.#listLimits, ...this.#watches.limits, ...podLimits],
-    };
+    this.#snapshot = this.withWatches(read);
     return this.#snapshot;
   }
 
-  async stop(): Promise<void> {
-    await Promise.all([this.#podWatch?.stop(), this.#watches.stop()]);
-  }
-
-  #withoutAnswer(error: KubeError): ClusterSnapshot {
+  /** Begins a pass of reads. Its first answer also confirms the watches, because a broken watch can stay silent for a long time. */
+  async beginReading(): Promise<ClusterReader | KubeError> {
+    const at = this.#scope.clock.monotonicMs();
+    const reading = await resultOrKubeError(ClusterReader.begin(this.#scope));
+    this.#isAnswered = !(reading instanceof KubeError);
+    if (!(reading instanceof KubeError))
+      for (const kind of this.#watches.currentAt(at)) this.#loader.seenAt[kind] = at;
     // The watches may be hanging too. After reconnecting, the locks count as current only once the missed events have arrived.
-    if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
-    this.#readAt.objects = -Infinity; // Makes the health due as soon as the API server answers again.
-    return withHealth(this.#snapshot, markHealthUnread(this.#snapshot.objects, error));
+    else if (reading.kind === 'timeout') this.#scope.client.reconnect?.(reading);
+    return reading;
   }
 
-  async #readAgain(reading: ClusterReader, at: MonotonicMs): Promise<ClusterSnapshot> {
-    const last = this.#snapshot;
-    const loader = this.#loader;
-    for (const kind of this.#watches.currentAt(at)) loader.seenAt[kind] = at;
-    const context = this.#takeTurn('context', at, contextEveryMs)
-      ? await this.#readContext(reading)
-      : last.context;
-    const expired = loader
+  /** Adds to a snapshot up to when the watches have seen all writes, and which of them have failed. */
+  withWatches(snapshot: ClusterSnapshot): ClusterSnapshot {
+    const error = this.#podError;
+    const podLimits = error === null ? [] : [{ consequence: 'pods may be out of date', error }];
+    return {
+      ...snapshot,
+      seenAt: { ...this.#loader.seenAt },
+      lockList: this.#watches.withoutEnded(snapshot.lockList),
+      arePodsCurrent: error === null,
+      lockLimits: [...this.#listLimits, ...this.#watches.limits, ...podLimits],
+    };
+  }
+
+  /** Whether the search for problems is due. If so, it counts as done at `at`. */
+  takeFindingsTurn(at: MonotonicMs): boolean {
+    const expired = this.#loader
       .holders()
       .flatMap(({ lock, isLive }) => (isLive ? [] : describeLock(lock)))
       .join();
@@ -127,7 +126,25 @@ export class WatchedCluster {
     if (expired !== this.#expired)
       this.#readAt.findings = Math.min(this.#readAt.findings, at + afterExpiryMs - findingsEveryMs);
     this.#expired = expired;
-    const findings = this.#takeTurn('findings', at, findingsEveryMs)
+    return this.#takeTurn('findings', at, findingsEveryMs);
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#podWatch?.stop(), this.#watches.stop()]);
+  }
+
+  #withoutAnswer(error: KubeError): ClusterSnapshot {
+    this.#readAt.objects = -Infinity; // Makes the health due as soon as the API server answers again.
+    return withHealth(this.#snapshot, markHealthUnread(this.#snapshot.objects, error));
+  }
+
+  async #readAgain(reading: ClusterReader, at: MonotonicMs): Promise<ClusterSnapshot> {
+    const last = this.#snapshot;
+    const loader = this.#loader;
+    const context = this.#takeTurn('context', at, contextEveryMs)
+      ? await this.#readContext(reading)
+      : last.context;
+    const findings = this.takeFindingsTurn(at)
       ? await readFindingEvidence(reading, loader, context.policies, { isThorough: true })
       : last.findings;
     const isHealthDue = this.#takeTurn('objects', at, this.#objectsEveryMs);
