@@ -44,7 +44,9 @@ test('a browser finds a lock, its rejection and its next holder', { timeout: 400
     expect(await page.locator('h1').textContent()).toBe('1 lock');
     expect(await page.locator('.locks .protection').textContent()).toBe('not protected');
     expect(await page.locator('#protection small').textContent()).toBe('Locks: 1 not protected');
-    expect(await page.locator('.seen').textContent()).toMatch(/^Watched since \d\d:\d\d UTC/);
+    expect(await page.locator('.seen').textContent()).toMatch(
+      /^Rejections and thefts come only from the files/,
+    );
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
 
     await page.keyboard.press('/');
@@ -108,6 +110,13 @@ test(
     // The holder of this lock has no pod, so it is only partly protected.
     const lock = await installation.hold('default');
     const untilEnforcing = () => bothSay('doubtful', 'Partly protected', 'can be stolen');
+    await untilEnforcing();
+
+    await installation.lockwarden('suspend', '-n', 'default', '--reason', 'drill', '--for', '1h');
+    await page
+      .locator('#protection', { hasText: /Namespace default suspended by .* until \d.*drill/ })
+      .waitFor();
+    await installation.lockwarden('resume', '-n', 'default');
     await untilEnforcing();
 
     await installation.lockwarden('suspend', '--reason', 'test');

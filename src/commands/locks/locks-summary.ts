@@ -112,7 +112,8 @@ export function countLocksByState(
     .filter(({ count }) => count > 0);
 }
 
-function countedStateOf(row: LockRow): CountedState {
+/** The state under which a lock is counted. An abandoned lock has its own, unless the settings would let its theft pass. */
+export function countedStateOf(row: LockRow): CountedState {
   if (!row.hasLease) return 'without a lease';
   if (isExcludedByDesign(row)) return 'excluded on purpose';
   if (row.protection === null) return 'not known';

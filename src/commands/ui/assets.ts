@@ -37,7 +37,7 @@ footer { color: var(--soft); font-size: 12px; margin-top: 24px; } kbd { font: in
 .pages { display: flex; justify-content: center; gap: 20px; margin: 20px 0; color: var(--soft); } .back { margin: 0; }
 .state { color: var(--ink); font-size: 16px; } .why { color: var(--ink); } .seen, .earlier { font-size: 13px; margin-bottom: 8px; } .earlier a { text-decoration: underline; }
  .findings { list-style: none; padding: 0; } .findings li { margin: 6px 0; }
-.rejections { display: grid; grid-template-columns: 260px 1fr; gap: 28px; margin: 24px 0; } .rejections ol { max-height: 560px; overflow-y: auto; }
+.rejections { display: grid; grid-template-columns: 260px 1fr; gap: 28px; margin: 24px 0; } .rejections ol { position: relative; max-height: 560px; overflow-y: auto; }
 .rejections li a { display: block; padding: 8px 12px; border-left: 3px solid transparent; color: inherit; overflow-wrap: anywhere; } .rejections li small { display: block; }
 .rejections li a:hover, .rejections [aria-current] { background: var(--stripe); text-decoration: none; } .rejections [aria-current] { border-color: var(--deny); }
 b.Deny, b.Warn, b.Audit { background: none; } article { min-width: 0; } article h2 { margin: 4px 0 14px; overflow-wrap: anywhere; }

@@ -9,7 +9,7 @@ import {
 import { renderProtectionBanner } from './banner.ts';
 import { hasExpired, untilExpired } from './claim.ts';
 import type { UiPageContent } from './live-locks.ts';
-import { describeMissingLogs, describeWatch, widestTimeWindow } from './period.ts';
+import { describeCoverage, widestTimeWindow } from './period.ts';
 import { urlOf, type Query } from './query.ts';
 
 interface PageParts {
@@ -44,7 +44,7 @@ export function renderFrame(content: UiPageContent, parts: PageParts): string {
 <body data-current-ms="${Math.floor(content.currentForMs)}">
 <header><a href="${root}">${logo}lockwarden</a><span class="context">${escapeHtml(content.context)}</span><span id="status" role="status">${status(content)}</span></header>
 <main>
-<noscript><p>Without JavaScript, this page does not update. It is from ${formatMoment(content.answeredMs)}.</p></noscript>
+<noscript><p>Without JavaScript, this page does not update. It is from ${formatMoment(content.answeredMs ?? content.nowMs)}.</p></noscript>
 <section id="protection" role="status">${banner(content)}</section>
 ${controls}
 <div id="live">
@@ -58,24 +58,28 @@ ${footer}
 }
 
 function status(content: UiPageContent): string {
-  if (content.isOutdated === true) return '<span class="lost">no connection to the cluster</span>';
-  const lost = `<span class="lost">no answer since ${formatTimeOfDay(content.answeredMs)}</span>`;
+  const { answeredMs, isOutdated } = content;
+  if (answeredMs === null || isOutdated === true)
+    return '<span class="lost">no connection to the cluster</span>';
+  const lost = `<span class="lost">out of date, from ${formatTimeOfDay(answeredMs)}</span>`;
   return untilExpired(content, '<span class="current">live</span>', lost);
 }
 
 function banner(content: UiPageContent): string {
-  const { verdict } = content.protection;
-  const asOf = `The locks are shown as they were at ${formatTimeOfDay(content.answeredMs)}.`;
+  const { protection, answeredMs } = content;
+  if (answeredMs === null) return renderProtectionBanner(protection);
+  const { verdict } = protection;
+  const asOf = `This page is out of date, and shows the locks as they were at ${formatTimeOfDay(answeredMs)}.`;
   const why = verdict.answer === 'not known' && hasExpired(content) ? verdict.sentence : noAnswer;
   const unknown = { verdict: { answer: 'not known', sentence: `${why}. ${asOf}` }, lockedOut: [] } as const;
-  return untilExpired(content, renderProtectionBanner(content.protection), renderProtectionBanner(unknown));
+  return untilExpired(content, renderProtectionBanner(protection), renderProtectionBanner(unknown));
 }
 
-const noAnswer = 'the cluster or the command behind this page does not answer';
+const noAnswer = 'the cluster or the command behind this page does not answer in time';
 
 /** Says which times the logs cover, and what could not be read. */
 export function renderNotes(content: UiPageContent, { window }: Query): string {
-  const watch = `<p class="seen">${describeWatch(content)}. ${describeMissingLogs(content, window)}</p>`;
+  const watch = `<p class="seen">${describeCoverage(content, window)}</p>`;
   if (content.caveats.length === 0) return `<div>${watch}</div>`;
   const items = content.caveats.map((caveat) => `<li>${backticksToHtmlCode(caveat)}</li>`).join('');
   return `<div>${watch}<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details></div>`;

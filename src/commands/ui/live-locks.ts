@@ -1,20 +1,8 @@
 /** Supplies `lockwarden ui` with the current locks and the last day's log records. It writes nothing. */
-import { Backoff } from '../../runtime/backoff.ts';
-import { createKubeClient } from '../../kube-client/client.ts';
-import { isTransientError, KubeError } from '../../kube-client/errors.ts';
-import type { LockRef } from '../../core/lock.ts';
-import { testNamespacePrefix } from '../../policy/test-namespaces.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
-import type { LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
 import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
-import { clipPeriods, mergePeriods, type TimePeriod } from '../../features/summary/coverage.ts';
-import { recordTextLengthMax } from '../../webhook/log/record-schema.ts';
-import { LockwardenError } from '../../runtime/errors.ts';
-import { timerSleep } from '../../runtime/ports.ts';
-import { shortenHolder } from '../../text/print/cells.ts';
-import { printable } from '../../text/print/text.ts';
-import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
-import type { ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
+import type { LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
+import type { TimePeriod } from '../../features/summary/coverage.ts';
 import {
   assessCluster,
   protectedCountCaveat,
@@ -23,37 +11,31 @@ import {
   type ProtectionVerdict,
 } from '../../inspect/cluster/checks/assessment.ts';
 import { readDeniedMessage } from '../../inspect/cluster/checks/doubt-words.ts';
-import { kubeconfigOf } from '../../inspect/cluster/reading/connect.ts';
-import { unreadDataLines, type UnreadData } from '../../inspect/cluster/snapshot/limits.ts';
 import type { LockedOutLock } from '../../inspect/cluster/checks/lockouts.ts';
-import { readClusterSnapshot, type LoadedSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
-import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
+import { describeSuspensionAt, namespaceSuspensionsIn } from '../../inspect/cluster/checks/suspended.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
 import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
-import {
-  loggedLockKey,
-  parseLoggedHolderChange,
-  type LoggedHolderChange,
-  type LockLogEntry,
-  type LoggedLockName,
-} from '../../inspect/logs/entry.ts';
-import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { loggedLockKey, type LockLogEntry, type LoggedLockName } from '../../inspect/logs/entry.ts';
 import { isChangeLogged, withoutFailedCreations } from '../../inspect/logs/sightings.ts';
-import { periodBefore } from '../../inspect/logs/asked-period.ts';
-import { LogCollector } from '../../inspect/logs/collector.ts';
 import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
-import { followLogs } from '../../inspect/logs/read.ts';
 import type { CurrentHolder } from '../../inspect/logs/timeline.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import { testNamespacePrefix } from '../../policy/test-namespaces.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { timerSleep } from '../../runtime/ports.ts';
+import { shortenHolder } from '../../text/print/cells.ts';
 import { holderCell, protectionCell } from '../locks/locks-columns.ts';
-import { isExcludedByDesign } from '../locks/locks-summary.ts';
-import type { Contact } from './contact.ts';
-import { CurrentCluster } from './current-cluster.ts';
-import { heldSinceMs } from './held-since.ts';
+import { countedStateOf, isExcludedByDesign } from '../locks/locks-summary.ts';
+import { FollowedLogs } from './followed-logs.ts';
+import { WatchedLocks } from './watched-locks.ts';
 
 /** A lock that exists in the cluster, or appears in lockwarden's logs. */
 export interface ShownLock extends LoggedLockName {
   /** The lock's row in `lockwarden locks`. Null if the lock does not exist: it was deleted, or its creation was rejected. */
   readonly row: LockRow | null;
+  /** Set if the cluster has not been read. Only the lock's records are known then, and not whether it exists. */
+  readonly isUnread?: boolean;
   readonly now: CurrentHolder;
   readonly createdMs?: number | null;
   readonly entries: readonly LockLogEntry[];
@@ -71,6 +53,8 @@ export interface ShownProtection {
   readonly lockedOut: readonly LockedOutLock[];
   /** The headline of the cluster's worst problem that is not about theft. */
   readonly notice?: string | null;
+  /** The suspended namespaces, each with who has suspended it, why and until when. */
+  readonly suspensions?: readonly { readonly namespace: string; readonly details: string }[];
 }
 
 /** All the data from which the pages are rendered. */
@@ -79,8 +63,8 @@ export interface UiPageContent {
   readonly context: string;
   /** The current time by the API server's clock. */
   readonly nowMs: number;
-  /** The time of the cluster's last answer, by the same clock. */
-  readonly answeredMs: number;
+  /** When the cluster was last asked and has answered, by the same clock. Null if it never has. */
+  readonly answeredMs: number | null;
   /** For how long the content is current, counted from when it was asked for. Not above 0 if it has expired. */
   readonly currentForMs: number;
   /** Set while the connection to the cluster is lost. The page then shows the locks as they were last seen. */
@@ -89,6 +73,8 @@ export interface UiPageContent {
   readonly protection: ShownProtection;
   /** The periods that lockwarden's logs cover, in which all rejections are known. */
   readonly seen: readonly TimePeriod[];
+  /** The periods in which the logs also have all changes of holder, which a saved list lacks. By default `seen`. */
+  readonly seenChanges?: readonly TimePeriod[];
   /** Where the rejections come from; by default lockwarden's pods. */
   readonly logSource?: 'pods' | 'files';
   /** The periods in which the page itself has watched the locks, and so knows their holders. */
@@ -96,257 +82,217 @@ export interface UiPageContent {
   readonly caveats: readonly string[];
 }
 
-/** Content that was built, and the contact with the cluster on which it depends. */
+/** Content that was built, and until when its data is current. */
 interface BuiltContent {
-  readonly content: Omit<UiPageContent, 'answeredMs' | 'currentForMs'>;
-  readonly contact: Contact;
-  readonly cachedUntil: number;
+  readonly content: Omit<UiPageContent, 'currentForMs'>;
+  readonly expiresAt: number;
 }
 
 /**
- * LIMIT: the content is cached for a second, which feels immediate, or for longer if building it would take more than a tenth of the time;
- * 10,000 locks take half a second. After `maxMs`, a suspension would show too late.
+ * LIMIT: the content is cached, so that building it takes a tenth of the time; 10,000 locks take half a second. If it were cached for longer
+ * than `maxMs`, it would expire before the browser has the next one.
  */
-const cache = { minMs: 1_000, maxMs: 4_000, share: 0.1 };
+const cache = { maxMs: 1_500, share: 0.1 };
 /**
- * LIMIT: how long a request waits for the cluster. A current page must be answered well before it expires. An expired one has nothing to
- * lose, and is more useful with fresh content.
+ * LIMIT: how long a request waits for the cluster. A current page must be answered well before it expires. An expired one can wait longer,
+ * but what is read first must still be current at the end.
  */
-const patienceMs = { current: 1_000, expired: 5_000 };
-/** LIMIT: the pods' logs are read one day back. */
-export const uiHistoryMs = 86_400_000;
-/** LIMIT: this many watched changes of holder are a busy cluster's day. Older ones are in the log. */
-const changesMax = 10_000;
-/** LIMIT: when to retry reading logs after a permanent error: lockwarden may be installed, or a permission granted, later. */
-const logRetryMs = 15_000;
-/** LIMIT: the back-off after a transient error. Each attempt asks for a day of logs, so a busy API server should get few. */
-const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
+const patienceMs = { current: 500, expired: 2_000 };
+/** LIMIT: how often a page of files tries again to read the cluster. */
+const connectEveryMs = 5_000;
 
 /** Watches a cluster's locks and follows lockwarden's logs, to keep the page's content current. */
 export class LiveLocks {
-  readonly #context: string;
-  readonly #scope: ReadScope;
-  readonly #store: LockHistoryStore;
-  readonly #cluster: CurrentCluster;
-  readonly #logSource: 'pods' | 'files';
   readonly #io: LogReaderIo;
   readonly #stopping = new AbortController();
-  readonly #logs = new NewestLogEntries();
-  readonly #thefts = new NewestLogEntries();
-  readonly #losses: LossWithFacts[] = [];
-  /** The periods in which the locks were watched. The last one ends at infinity while the watch is live. */
-  #watched: readonly TimePeriod[];
-  #lastLiveMs: number;
-  #watchedChanges: readonly LoggedHolderChange[] = [];
-  readonly #logErrors = new Map<LogSourceOptions, UnreadData>();
-  readonly #collectors = new Map<LogSourceOptions, LogCollector>();
-  #built: BuiltContent | null = null;
+  readonly #logs: FollowedLogs;
+  readonly #connected: Promise<WatchedLocks | null>;
+  /** The error for as long as the cluster could not be read. */
+  #watch: WatchedLocks | Error;
+  #cached: { readonly built: BuiltContent; readonly until: number } | null = null;
 
   /**
-   * Reads the cluster once, and begins to watch it.
-   * @throws KubeError if no kind of lock can be listed
+   * Reads the cluster once, and begins to watch it. Files are shown even if that fails.
+   * @throws KubeError if no kind of lock can be listed; LockwardenError if there is no usable kubeconfig
    */
   static async start(options: LogSourceOptions, io: LogReaderIo): Promise<LiveLocks> {
-    const { namespace = null, lockwardenNamespace: ownNamespace } = options;
-    const config = kubeconfigOf(options);
-    const client = createKubeClient(config);
-    const scope = { client, clock: io.clock, namespace, ownNamespace };
-    try {
-      return new LiveLocks(config.currentContext, scope, await readClusterSnapshot(scope), options, io);
-    } catch (error) {
-      client.close();
-      throw error;
-    }
+    const watch = await connectOrError(options, io);
+    if (watch instanceof Error) io.onCaveat(withoutCluster(watch));
+    return new LiveLocks(watch, options, io);
   }
 
-  private constructor(
-    context: string,
-    scope: ReadScope,
-    read: LoadedSnapshot,
-    options: LogSourceOptions,
-    io: LogReaderIo,
-  ) {
-    this.#context = context;
-    this.#scope = scope;
-    this.#store = read.loader.locks;
+  private constructor(watch: WatchedLocks | Error, options: LogSourceOptions, io: LogReaderIo) {
     this.#io = io;
-    this.#lastLiveMs = this.#serverMs();
-    this.#watched = [{ fromMs: this.#lastLiveMs, toMs: Infinity }];
-    this.#cluster = new CurrentCluster(scope, read, (seen) => this.#onWrite(seen));
-    this.#logSource = options.files.length === 0 ? 'pods' : 'files';
-    // Follow each file separately, so that retrying one does not open the others again.
-    for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
-    if (options.files.length === 0) void this.#followLogs(options);
+    this.#watch = watch;
+    const lockwardenNamespace =
+      watch instanceof Error ? options.lockwardenNamespace : watch.scope.ownNamespace;
+    const { signal } = this.#stopping;
+    this.#logs = new FollowedLogs(
+      { ...options, lockwardenNamespace },
+      { ...io, signal, nowMs: () => this.#nowMs() },
+    );
+    this.#connected = this.#keepConnecting(options);
+    this.#connected.catch(() => undefined); // `watching` reports it.
   }
 
-  /** Rejects when the watches of all kinds of lock have failed for good. */
-  get watching(): Promise<unknown> {
-    return this.#cluster.watched.failed;
+  /** Stays pending, and rejects when the watches of all kinds of lock have failed for good. */
+  async watching(): Promise<void> {
+    await (
+      await this.#connected
+    )?.cluster.watched.failed;
   }
 
   /** Reads what is due, and returns the page's content. A read that outlasts `waitMs` goes on, and a later call gets its result. */
-  async content(
-    waitMs = patienceMs[this.#cluster.contact.hasExpired ? 'expired' : 'current'],
-  ): Promise<UiPageContent> {
+  async content(waitMs?: number): Promise<UiPageContent> {
     const askedAt = this.#io.clock.monotonicMs();
-    await Promise.race([this.#cluster.refresh(), timerSleep(waitMs, new AbortController().signal)]);
-    return this.#latest(askedAt);
+    if (this.#watch instanceof WatchedLocks) {
+      const { cluster } = this.#watch;
+      waitMs ??= askedAt < cluster.expiresAt ? patienceMs.current : patienceMs.expired;
+      await Promise.race([cluster.refresh(), timerSleep(waitMs, new AbortController().signal)]);
+    }
+    const { content, expiresAt } = this.#cachedOrBuilt(this.#io.clock.monotonicMs());
+    return { ...content, currentForMs: this.#io.clock.monotonicMs() < expiresAt ? expiresAt - askedAt : 0 };
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#cluster.watched.stop();
-    this.#scope.client.close();
+    if (this.#watch instanceof WatchedLocks) await this.#watch.stop();
   }
 
-  #latest(askedAt: MonotonicMs): UiPageContent {
-    const hasSameContact = this.#built?.contact === this.#cluster.contact;
-    if (this.#built === null || !hasSameContact || this.#io.clock.monotonicMs() >= this.#built.cachedUntil)
-      this.#built = this.#build();
-    const { content, contact } = this.#built;
-    return {
-      ...content,
-      answeredMs: this.#serverMs(contact.renewedAt),
-      currentForMs: contact.hasExpired ? 0 : contact.expiresAt - askedAt,
-    };
+  /** Resolves to the connection as soon as there is one, or to null if the page is stopped before. */
+  async #keepConnecting(options: LogSourceOptions): Promise<WatchedLocks | null> {
+    const { signal } = this.#stopping;
+    while (this.#watch instanceof Error) {
+      await timerSleep(connectEveryMs, signal);
+      if (signal.aborted) return null;
+      this.#watch = await connectOrError(options, this.#io);
+      if (this.#stopping.signal.aborted) await this.stop();
+    }
+    return this.#watch;
   }
 
-  #build(): BuiltContent {
-    const { clock } = this.#io;
-    const { contact, watched } = this.#cluster;
-    const snapshot = this.#cluster.snapshot();
-    const atMs = clock.monotonicMs();
+  #cachedOrBuilt(at: MonotonicMs): BuiltContent {
+    if (this.#cached !== null && at < this.#cached.until) return this.#cached.built;
+    const built = this.#watch instanceof Error ? this.#buildOfFiles(this.#watch) : this.#build(this.#watch);
+    const cachedMs = Math.min((this.#io.clock.monotonicMs() - at) / cache.share, cache.maxMs);
+    this.#cached = { built, until: at + cachedMs };
+    return built;
+  }
+
+  #build(watch: WatchedLocks): BuiltContent {
+    const { cluster } = watch;
+    const snapshot = cluster.snapshot();
     const assessment = assessCluster(snapshot);
-    const nowMs = this.#serverMs();
-    if (watched.isLive) this.#lastLiveMs = nowMs;
-    this.#watched = watched.isLive
-      ? mergePeriods([...this.#watched, { fromMs: nowMs, toMs: Infinity }])
-      : clipPeriods({ fromMs: 0, toMs: this.#lastLiveMs }, this.#watched);
-    const question = { fromMs: nowMs - uiHistoryMs, nowMs: this.#lastLiveMs, namespace: null };
+    const { periods, lastLiveMs } = watch.noteWatch();
     const content = {
-      context: this.#context,
-      nowMs,
-      isOutdated: !watched.isLive,
-      logSource: this.#logSource,
-      seen: [...this.#collectors.values()].flatMap((each) => each.coverage(question).seen),
-      watched: this.#watched,
-      locks: this.#locks(snapshot, assessment.rows),
+      ...this.#coverage(lastLiveMs),
+      context: watch.context,
+      nowMs: watch.serverMs(),
+      answeredMs: watch.serverMs(cluster.readAt),
+      isOutdated: !cluster.watched.isLive,
+      watched: periods,
+      locks: this.#withThefts(this.#locks(watch, snapshot, assessment.rows)),
       protection: shownProtectionOf(snapshot, assessment),
-      caveats: unreadDataLines([...unreadDataOf(snapshot), ...this.#logErrors.values()]),
+      caveats: unreadDataLines([...unreadDataOf(snapshot), ...this.#logs.limits]),
     };
-    const cachedMs = Math.max(cache.minMs, (clock.monotonicMs() - atMs) / cache.share);
-    return { content, contact, cachedUntil: atMs + Math.min(cachedMs, cache.maxMs) };
+    return { content, expiresAt: cluster.expiresAt };
   }
 
-  #locks({ seenAt }: ClusterSnapshot, rows: readonly LockRow[]): readonly ShownLock[] {
-    const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
-      loggedLockKey(record),
-    );
-    const observed = Map.groupBy(this.#losses, ({ loss }) => loss.lock);
+  #buildOfFiles(error: Error): BuiltContent {
+    const nowMs = this.#nowMs();
+    const byLock = groupByLock(this.#logs.records.entries());
+    const content = {
+      ...this.#coverage(nowMs),
+      context: '',
+      nowMs,
+      answeredMs: null,
+      isOutdated: true,
+      locks: this.#withThefts(locksWithoutRow(byLock).map((lock) => ({ ...lock, isUnread: true }))),
+      protection: {
+        verdict: { answer: 'not known', sentence: withoutCluster(error) },
+        lockedOut: [],
+      } as const,
+      caveats: unreadDataLines(this.#logs.limits),
+    };
+    return { content, expiresAt: -Infinity };
+  }
+
+  #coverage(untilMs: number): Required<Pick<UiPageContent, 'logSource' | 'seen' | 'seenChanges'>> {
+    return {
+      logSource: this.#logs.source,
+      seen: this.#logs.seen(untilMs, { needsChanges: false }),
+      seenChanges: this.#logs.seen(untilMs, { needsChanges: true }),
+    };
+  }
+
+  #locks(watch: WatchedLocks, snapshot: ClusterSnapshot, rows: readonly LockRow[]): readonly ShownLock[] {
+    const byLock = groupByLock([...this.#logs.records.entries(), ...watch.changes]);
+    const observed = Map.groupBy(this.#logs.losses, ({ loss }) => loss.lock);
     const existing = rows.map((row): ShownLock => {
       const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
       const entries = withoutDuplicateChanges(byLock.get(loggedLockKey(lock)) ?? []);
       byLock.delete(loggedLockKey(lock));
-      const history = this.#store.get(row);
-      const createdMs = history?.last?.state.createdAt ?? null;
-      const holder = this.#holderOf(row);
-      const sinceMs = holder === null || history === null ? null : heldSinceMs(holder, history, entries);
-      return {
-        ...lock,
-        row,
-        createdMs,
-        now: { holder, sinceMs, expiredMs: this.#expiredMs(row, seenAt[row.kind]) },
-        entries,
-        observed: observed.get(loggedLockName(lock)),
-      };
+      const state = watch.stateOf(row, entries, snapshot);
+      return { ...lock, ...state, row, entries, observed: observed.get(loggedLockName(lock)) };
     });
-    const now = { holder: null, sinceMs: null, expiredMs: null };
-    const absent = [...byLock.values()].map((entries): ShownLock => {
-      const [{ record }] = entries as [LockLogEntry];
-      const { lockKind, namespace, name } = record;
-      return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
-    });
-    // The locks of policy tests have no row, although they may still exist.
-    const isReal = ({ namespace, entries }: ShownLock): boolean =>
-      !namespace.startsWith(testNamespacePrefix) || entries.some(({ kind }) => kind === 'rejection');
-    const thefts = new Map(this.#thefts.entries().map((theft) => [loggedLockKey(theft.record), theft]));
-    return [...existing, ...absent.filter(isReal)].map((lock) => ({
-      ...lock,
-      theft: thefts.get(loggedLockKey(lock)),
-    }));
+    return [...existing, ...locksWithoutRow(byLock)];
   }
 
-  #holderOf(lock: LockRef): string | null {
-    const holder = this.#store.get(lock)?.record?.holder ?? null;
-    return holder === null ? null : printable(holder, recordTextLengthMax);
+  #withThefts(locks: readonly ShownLock[]): readonly ShownLock[] {
+    const thefts = new Map(this.#logs.thefts.entries().map((theft) => [loggedLockKey(theft.record), theft]));
+    return locks.map((lock) => ({ ...lock, theft: thefts.get(loggedLockKey(lock)) }));
   }
 
-  #expiredMs({ lease, leaseDurationMs, renewedAgoMs }: LockRow, seenAt: MonotonicMs): number | null {
-    if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
-    return this.#serverMs(seenAt) - renewedAgoMs.min + leaseDurationMs;
+  #nowMs(): number {
+    return this.#watch instanceof Error ? this.#io.clock.wallMs() : this.#watch.serverMs();
   }
+}
 
-  /**
-   * Stores a watched write, and records a change of holder. lockwarden's logs have those too, with the writer, but they omit excluded
-   * locks, and not every user may read them.
-   */
-  #onWrite(seen: ObservedLockWrite): void {
-    const { kind, namespace, name } = seen.lock;
-    const holder = this.#holderOf(seen.lock);
-    this.#store.wrote(seen);
-    const newHolder = this.#holderOf(seen.lock);
-    if (holder === newHolder) return;
-    const record = { lockKind: kind, namespace, name, holder, newHolder };
-    const change = parseLoggedHolderChange(record, this.#serverMs());
-    if (change !== null) this.#watchedChanges = [...this.#watchedChanges.slice(1 - changesMax), change];
+/** Connects to the cluster. With files, a failure is returned and not thrown, unless the user has named an unusable kubeconfig or context. */
+async function connectOrError(options: LogSourceOptions, io: LogReaderIo): Promise<WatchedLocks | Error> {
+  try {
+    return await WatchedLocks.connect(options, io.clock);
+  } catch (error) {
+    const isNamed = (options.kubeconfig ?? options.context) !== undefined;
+    const isTolerable = error instanceof KubeError || (error instanceof LockwardenError && !isNamed);
+    if (options.files.length > 0 && isTolerable) return error;
+    throw error;
   }
+}
 
-  async #followLogs(options: LogSourceOptions): Promise<void> {
-    const { signal } = this.#stopping;
-    const { namespace } = this.#scope;
-    const onEntry = (entry: LockLogEntry): void => {
-      if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
-    };
-    const onLoss = (loss: LossWithFacts): void => {
-      this.#losses.push(loss);
-      if (this.#losses.length > changesMax) this.#losses.shift();
-    };
-    const backoff = new Backoff(logRetries);
-    while (!signal.aborted) {
-      try {
-        this.#logErrors.delete(options);
-        const collector = new LogCollector({ onEntry, onLoss, onTheft: (theft) => this.#thefts.add(theft) });
-        this.#collectors.set(options, collector);
-        const period = periodBefore(this.#serverMs(), uiHistoryMs);
-        await followLogs({ ...options, period }, this.#io, collector, signal);
-        return;
-      } catch (error) {
-        if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
-        this.#collectors.delete(options);
-        const consequence = 'rejections are not known';
-        this.#logErrors.set(
-          options,
-          error instanceof KubeError
-            ? { consequence, error }
-            : { consequence: `${consequence}: ${error.message}`, error: null },
-        );
-        await this.#io.sleep(isTransientError(error) ? backoff.nextMs() : logRetryMs, signal);
-      }
-    }
-  }
+function withoutCluster({ message }: Error): string {
+  return `only the files are shown, because the cluster cannot be read: ${message}`;
+}
 
-  #serverMs(at = this.#io.clock.monotonicMs()): number {
-    const now = this.#store.serverTimeAt(at);
-    return now === null ? this.#io.clock.wallMs() : Math.round((now.min + now.max) / 2);
-  }
+function groupByLock(entries: readonly LockLogEntry[]): Map<string, LockLogEntry[]> {
+  return Map.groupBy(entries, ({ record }) => loggedLockKey(record));
+}
+
+/** The locks of which there are only records. */
+function locksWithoutRow(byLock: ReadonlyMap<string, readonly LockLogEntry[]>): readonly ShownLock[] {
+  const now = { holder: null, sinceMs: null, expiredMs: null };
+  const locks = [...byLock.values()].map((entries): ShownLock => {
+    const [{ record }] = entries as [LockLogEntry];
+    const { lockKind, namespace, name } = record;
+    return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
+  });
+  // The locks of policy tests have no row, although they may still exist.
+  return locks.filter(
+    ({ namespace, entries }) =>
+      !namespace.startsWith(testNamespacePrefix) || entries.some(({ kind }) => kind === 'rejection'),
+  );
 }
 
 export const rowLabels = { excluded: 'excluded', absent: 'absent' };
 
-/** Names a lock's protection in the words of `lockwarden locks`, or says that it is excluded or does not exist. */
-export function protectionLabel(row: LockRow | null): string {
-  if (row === null) return rowLabels.absent;
-  return isExcludedByDesign(row) ? rowLabels.excluded : protectionCell(row);
+/**
+ * Names a lock's protection in the words of `lockwarden locks`, or says that it is excluded or does not exist. An abandoned lock is named as
+ * that command counts it, so that the counts agree with the number of locks that can be stolen.
+ */
+export function protectionLabel({ row, isUnread }: Pick<ShownLock, 'row' | 'isUnread'>): string {
+  if (row === null) return isUnread === true ? 'not known' : rowLabels.absent;
+  if (isExcludedByDesign(row)) return rowLabels.excluded;
+  return countedStateOf(row) === 'abandoned' ? 'abandoned' : protectionCell(row);
 }
 
 /** Names a lock's holder as `lockwarden locks` does. If its pod is not known, the host in its identity stands for that. */
@@ -355,13 +301,13 @@ export function holderLabel(row: LockRow): string {
 }
 
 export function shownProtectionOf(
-  { own }: ClusterSnapshot,
+  snapshot: ClusterSnapshot,
   { verdict, lockedOut, causes, rows }: ClusterAssessment,
 ): ShownProtection {
   // A short sentence is enough, because the page's warnings list all missing permissions.
-  const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
+  const isDenied = verdict.answer === 'not known' && snapshot.own.doubt?.kind === 'Denied';
   const notable = worstOtherProblem(causes);
-  const counts = [...Map.groupBy(rows, protectionLabel)]
+  const counts = [...Map.groupBy(rows, (row) => protectionLabel({ row }))]
     .toSorted(([a], [b]) => Number(a === rowLabels.excluded) - Number(b === rowLabels.excluded))
     .map(([label, { length }]) => `${length} ${label}`);
   return {
@@ -369,6 +315,10 @@ export function shownProtectionOf(
     counts: counts.join(', ') + protectedCountCaveat(causes, verdict.locks),
     lockedOut,
     notice: notable?.kind === 'LockedOut' ? null : (notable?.headline ?? null),
+    suspensions: namespaceSuspensionsIn(snapshot).map((each) => ({
+      namespace: each.namespace ?? '',
+      details: describeSuspensionAt(each, snapshot.objects.nowMs),
+    })),
   };
 }
 

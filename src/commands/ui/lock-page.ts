@@ -12,15 +12,14 @@ import { renderTimelineFigure } from '../review/drawing/figure.ts';
 import { renderHolderTable } from '../review/drawing/html-tables.ts';
 import { backticksToHtmlCode, escapeHtml, formatMoment, nameToHtml } from '../review/drawing/html-text.ts';
 import { explainRejection } from '../review/story.ts';
-import { inlineStep } from '../../text/print/advice.ts';
 import { untilExpired } from './claim.ts';
 import { renderEarlierLink, renderFrame, renderNotes } from './frame.ts';
 import { holderLabel, protectionLabel, type ShownLock, type UiPageContent } from './live-locks.ts';
 import { leadsSinceMs, periodToDraw, timelineToDraw, timeWindowStartMs } from './period.ts';
 import { parseQuery, pathOf, rootFrom, urlOf, type Query } from './query.ts';
 
-/** LIMIT: a lock's page lists only its newest rejections. `lockwarden review` shows the older ones. */
-const rejectionsMax = 100;
+/** LIMIT: a lock's page lists this many rejections at a time, so that its updates stay small. */
+const pageLength = 100;
 
 /** Renders the page of the lock at `path`, which explains the selected rejection, by default the newest. Null if there is no such lock. */
 export function renderLockDetailPage(
@@ -43,9 +42,9 @@ export function renderLockDetailPage(
   const story = selected === undefined ? goneNote : rejectionStory(selected, lock);
   const rejections = `<section class="rejections">${rejectionList(listed, selected, linkTo)}
 <article id="story">${story}</article></section>`;
-  const protection = untilExpired(content, protectionLabel(lock.row), 'protection not known');
+  const protection = untilExpired(content, protectionLabel(lock), 'protection not known');
   const live = `<h1>${escapeHtml(lock.name)} <small>${escapeHtml(lock.lockKind.toLowerCase())} in ${escapeHtml(lock.namespace)}</small> <small>· ${protection}</small></h1>
-<p class="state">${untilExpired(content, '', 'When last seen: ')}<span>${stateOf(lock, content)}</span></p>
+<p class="state">${untilExpired(content, '', lock.isUnread === true ? '' : 'When last seen: ')}<span>${stateOf(lock, content)}</span></p>
 <div>${lock.row === null ? '' : whyNotProtected(lock.row)}</div>
 <div>${findings(lock)}</div>
 ${renderNotes(content, query)}
@@ -55,13 +54,25 @@ ${renderEarlierLink(history.rejections.length - listed.length, ownPath, query)}
 <h2>Holders</h2>
 ${renderHolderTable(history)}`;
   const title = `${lock.name} in ${lock.namespace}`;
-  return renderFrame(content, { title, root, controls: backLink(root, query), live });
+  return renderFrame(inNamespace(content, lock.namespace), {
+    title,
+    root,
+    controls: backLink(root, query),
+    live,
+  });
+}
+
+/** Leaves out the suspensions of other namespaces. */
+function inNamespace(content: UiPageContent, namespace: string): UiPageContent {
+  const suspensions = (content.protection.suspensions ?? []).filter((each) => each.namespace === namespace);
+  return { ...content, protection: { ...content.protection, suspensions } };
 }
 
 /** Renders the page of a lock that does not exist. It updates like any other, because the lock may be created. */
 export function notFoundPage(content: UiPageContent, path: string, params: URLSearchParams): string {
   const root = rootFrom(path);
-  const live = '<h1>There is no such lock, or not any more</h1>';
+  const isOfFiles = content.answeredMs === null;
+  const live = `<h1>${isOfFiles ? 'The files have no such lock' : 'There is no such lock, or not any more'}</h1>`;
   return renderFrame(content, {
     title: 'Not found',
     root,
@@ -76,6 +87,7 @@ function backLink(root: string, query: Query): string {
 
 function stateOf(lock: ShownLock, content: UiPageContent): string {
   const { row } = lock;
+  if (lock.isUnread === true) return 'Who holds this lock now is not known.';
   if (row === null) return 'This lock does not exist. It was deleted, or never created.';
   if (row.holder === null) return 'Nobody holds this lock.';
   const label = holderLabel(row);
@@ -120,23 +132,35 @@ function findings({ row, theft }: ShownLock): string {
 const goneNote =
   '<h2>This rejection is gone</h2><p>It is not in the logs that this page has read. A pod’s log is gone with the pod, as after a rollout or a drain.</p>';
 
+/** Lists the page of rejections that has the selected one. The links to other pages select a rejection there. */
 function rejectionList(
   newestFirst: readonly LoggedViolation[],
   selected: LoggedViolation | undefined,
   linkTo: (reviewUid: string) => string,
 ): string {
-  const items = newestFirst.slice(0, rejectionsMax).map((each) => {
+  const index = selected === undefined ? 0 : Math.max(0, newestFirst.indexOf(selected));
+  const start = index - (index % pageLength);
+  const items = newestFirst.slice(start, start + pageLength).map((each) => {
     const { record, atMs, lastMs } = each;
     const current = each === selected ? ' aria-current="true"' : '';
     const times = record.count === 1 ? '' : `, ${record.count} times until ${formatMoment(lastMs)}`;
     return `<li><a href="${escapeHtml(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escapeHtml(record.reason)}</b><small>${formatMoment(atMs)}<br>${describeOutcome(each)}${times}, by ${nameToHtml(describeWriter(record))}</small></a></li>`;
   });
-  const more = newestFirst.length - items.length;
-  if (more > 0)
-    items.push(
-      `<li><small>${more} older ones: ${backticksToHtmlCode(inlineStep`lockwarden review`)}</small></li>`,
-    );
-  return `<ol>${items.join('')}</ol>`;
+  return `<div><ol>${items.join('')}</ol>${rejectionPager(newestFirst, start, linkTo)}</div>`;
+}
+
+function rejectionPager(
+  newestFirst: readonly LoggedViolation[],
+  start: number,
+  linkTo: (reviewUid: string) => string,
+): string {
+  if (newestFirst.length <= pageLength) return '';
+  const link = (to: LoggedViolation | undefined, text: string, rel: string): string =>
+    to === undefined ? '' : `<a rel="${rel}" href="${escapeHtml(linkTo(to.record.reviewUid))}">${text}</a>`;
+  const end = Math.min(start + pageLength, newestFirst.length);
+  const newer = link(newestFirst[start - 1], 'Newer', 'prev');
+  const older = link(newestFirst[end], 'Older', 'next');
+  return `<nav class="pages" aria-label="Pages">${newer}<span>${start + 1} to ${end} of ${newestFirst.length}</span>${older}</nav>`;
 }
 
 function rejectionStory(rejection: LoggedViolation, { entries, observed = [] }: ShownLock): string {

@@ -4,8 +4,9 @@
  * INVARIANT: every text goes through `escapeHtml`, because lock names and holder identities are untrusted.
  */
 import type { TimePeriod } from '../../features/summary/coverage.ts';
+import { protectionOrder, protectionStates } from '../../features/protection/protection.ts';
 import { findingCodes, needsAttention } from '../../inspect/locks/finding-codes.ts';
-import { shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { shownFindingsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import { mergeRepeats, outcomeLabels } from '../../inspect/logs/rejections.ts';
 import { renderTimelineLegend, renderTimelineStrip } from '../review/drawing/figure.ts';
@@ -22,6 +23,7 @@ const pageLength = 50;
 
 interface LabelledLock {
   readonly lock: ShownLock;
+  readonly protection: string;
   /** A theft in the time window, and the problems that `lockwarden status` counts. The heading, the filter and the column all use these. */
   readonly problems: readonly string[];
   /** The outcomes of violations in the time window, and findings that need no attention. A rejection shows that the protection works. */
@@ -38,7 +40,8 @@ function labelled(lock: ShownLock, sinceMs: number): LabelledLock {
   const codes = (lock.row === null ? [] : shownFindingsOf(lock.row)).map(({ code }) => code);
   const remarks = [...violations, ...codes.filter((code) => !needsAttention(code))];
   const stolen = lock.theft && lock.theft.atMs >= sinceMs ? ['stolen'] : [];
-  return { lock, problems: [...stolen, ...codes.filter(needsAttention)], remarks, violatedMs };
+  const problems = [...stolen, ...codes.filter(needsAttention)];
+  return { lock, protection: protectionLabel(lock), problems, remarks, violatedMs };
 }
 
 export function renderLockListPage(content: UiPageContent, params: URLSearchParams): string {
@@ -53,7 +56,8 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
     .sort(
       (a, b) =>
         b.problems.length - a.problems.length ||
-        b.remarks.filter(needsAttention).length - a.remarks.filter(needsAttention).length,
+        b.remarks.filter(needsAttention).length - a.remarks.filter(needsAttention).length ||
+        weaknessOf(b) - weaknessOf(a),
     );
   const pages = Math.max(1, Math.ceil(matching.length / pageLength));
   const page = Math.min(query.page, pages);
@@ -66,7 +70,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
   const title = countLocks(matching);
   const heading = `<h1>${title}${isAllWell(matching, content) ? ', no problems' : ''}</h1>`;
   const live = `${untilExpired(content, heading, `<h1>${title}</h1>`)}
-${problemLinks(searched, query)}
+${filterLinks(searched, query, content)}
 ${renderNotes(content, query)}
 ${renderEarlierLink(earlier.length, './', query)}
 <div class="scale">${renderTimelineLegend(['held', 'free', 'unknown', 'Deny', 'Warn', 'Audit'])}${timeAxisLabels(period)}</div>
@@ -79,25 +83,35 @@ ${pager(matching.length, page, pages, query)}`;
   return renderFrame(content, { title, root: './', controls: filters(query), live, footer });
 }
 
+const protectionsBestFirst: readonly string[] = protectionOrder.map((state) => protectionStates[state][0]);
+
+/** Ranks a lock higher the less it is protected. One that no setting concerns, such as an excluded lock, ranks as protected. */
+function weaknessOf({ protection }: LabelledLock): number {
+  return Math.max(0, protectionsBestFirst.indexOf(protection));
+}
+
 const footer =
   '<footer><kbd>/</kbd> search <kbd>j</kbd> <kbd>k</kbd> next and previous <kbd>Enter</kbd> open <kbd>Esc</kbd> back</footer>';
 
 function countLocks(listed: readonly LabelledLock[]): string {
   if (listed.length === 0) return 'No locks';
-  const absent = listed.filter(({ lock }) => lock.row === null).length;
+  const absent = listed.filter(({ protection }) => protection === rowLabels.absent).length;
   const locks = `${countWithNoun(listed.length, 'lock')}${absent === 0 ? '' : `, ${absent} ${rowLabels.absent}`}`;
   const troubled = listed.filter((each) => each.problems.length > 0).length;
   return troubled > 0 ? `${locks}, ${troubled} with a problem` : locks;
 }
 
-/** Whether everything could be read, the banner reports full protection, no lock has a problem, and no violation has passed. */
+/**
+ * Whether everything could be read, the banner reports full protection, no lock has a problem, and no violation has passed. Files cannot show
+ * that, because they lack the thefts since they were saved.
+ */
 function isAllWell(
   listed: readonly LabelledLock[],
-  { protection, isOutdated, caveats }: UiPageContent,
+  { protection, isOutdated, caveats, logSource }: UiPageContent,
 ): boolean {
   const { verdict, lockedOut, notice } = protection;
   const isProtected = verdict.answer === 'yes' && lockedOut.length === 0 && notice == null;
-  const isKnown = listed.length > 0 && isOutdated !== true && caveats.length === 0;
+  const isKnown = listed.length > 0 && isOutdated !== true && caveats.length === 0 && logSource !== 'files';
   const hasViolationPassed = listed.some(
     ({ remarks }) => remarks.includes(outcomeLabels.Warn) || remarks.includes(outcomeLabels.Audit),
   );
@@ -117,7 +131,7 @@ function timeAxisLabels({ fromMs, toMs }: TimePeriod): string {
 const hiddenLabels = [rowLabels.excluded, rowLabels.absent];
 
 function isListed(found: LabelledLock, { problem, lock, holder }: Query): boolean {
-  const label = protectionLabel(found.lock.row);
+  const label = found.protection;
   const chips = [...found.problems, ...found.remarks];
   const isSearching = lock !== '' || holder !== '';
   if (problem === '') return isSearching || chips.length > 0 || !hiddenLabels.includes(label);
@@ -139,22 +153,32 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 </form>`;
 }
 
-function problemLinks(found: readonly LabelledLock[], query: Query): string {
-  const links = ['', 'any', 'stolen', ...Object.values(outcomeLabels), ...findingCodes, ...hiddenLabels].map(
-    (problem) => {
-      const name = problem === 'any' ? 'any problem' : problem || 'overview';
-      const count = found.filter((each) => isListed(each, { ...query, problem })).length;
-      const current = problem === query.problem;
-      if (count === 0 && !current && problem !== '') return '';
-      const address = urlOf('./', { ...query, problem, page: 1 });
-      return `<a class="${problem}" href="${escapeHtml(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
-    },
-  );
-  return `<nav class="problems" aria-label="Filters">${links.join('')}</nav>`;
+/** Renders a link for each problem and each kind of protection that some lock has. Those for protection are claims, so they expire. */
+function filterLinks(found: readonly LabelledLock[], query: Query, content: UiPageContent): string {
+  const linksTo = (filters: readonly string[]): string =>
+    filters.map((problem) => filterLink(problem, found, query)).join('');
+  const problems = ['', 'any', 'stolen', ...Object.values(outcomeLabels), ...findingCodes, ...hiddenLabels];
+  const present = new Set([
+    ...protectionsBestFirst.toReversed(),
+    ...found.map(({ protection }) => protection),
+  ]);
+  const protections = [...present.difference(new Set(problems))];
+  const links = linksTo(problems) + untilExpired(content, linksTo(protections), '');
+  return `<nav class="problems" aria-label="Filters">${links}</nav>`;
+}
+
+function filterLink(problem: string, found: readonly LabelledLock[], query: Query): string {
+  const name = problem === 'any' ? 'any problem' : problem || 'overview';
+  const filter = { ...query, problem, page: 1 };
+  const count = found.filter((each) => isListed(each, filter)).length;
+  const current = problem === query.problem;
+  if (count === 0 && !current && problem !== '') return '';
+  const address = escapeHtml(urlOf('./', filter));
+  return `<a class="${problem}" href="${address}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
 }
 
 function lockRow(
-  { lock, problems, remarks, violatedMs }: LabelledLock,
+  { lock, protection, problems, remarks, violatedMs }: LabelledLock,
   period: TimePeriod,
   content: UiPageContent,
   query: Query,
@@ -165,14 +189,15 @@ function lockRow(
   const latest = violatedMs === null ? '' : `<small>last violation ${formatMoment(violatedMs)}</small>`;
   return `<li><a href="${escapeHtml(urlOf(`.${pathOf(lock)}`, query))}">
 <span class="name"><b>${escapeHtml(name)}</b><small>${escapeHtml(lockKind.toLowerCase())} in ${escapeHtml(namespace)}</small></span>
-<span class="holder" title="${escapeHtml(row?.holder ?? '')}">${leaderOf(row)}</span>
-<span class="protection">${untilExpired(content, protectionLabel(row), 'not known')}</span>
+<span class="holder" title="${escapeHtml(row?.holder ?? '')}">${leaderOf(lock)}</span>
+<span class="protection">${untilExpired(content, protection, 'not known')}</span>
 <span class="chips">${chips(problems)}</span>
 <span class="chips remarks">${chips(remarks)}</span>
 <span class="history">${renderTimelineStrip(timelineToDraw(lock, period, content))}${latest}</span></a></li>`;
 }
 
-function leaderOf(row: LockRow | null): string {
+function leaderOf({ row, isUnread }: ShownLock): string {
+  if (isUnread === true) return '<span class="none">not known</span>';
   const nobody = '<span class="none">nobody</span>';
   if (row?.holder == null) return nobody;
   const holder = nameToHtml(holderLabel(row));

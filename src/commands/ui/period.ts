@@ -1,7 +1,9 @@
 /** Computes the period that the timelines of `lockwarden ui` show. Pure. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
-import { subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
-import { protectionLabel, rowLabels, uiHistoryMs, type ShownLock, type UiPageContent } from './live-locks.ts';
+import { spanningPeriodOf, subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
+import { formatMoment } from '../review/drawing/html-text.ts';
+import { uiHistoryMs } from './followed-logs.ts';
+import { protectionLabel, rowLabels, type ShownLock, type UiPageContent } from './live-locks.ts';
 
 /** The time windows that the user can choose, by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
@@ -34,7 +36,7 @@ const stepMs = 30_000;
  */
 const creationSlackMs = 3_000;
 
-type Seen = Pick<UiPageContent, 'nowMs' | 'seen' | 'watched'>;
+type Seen = Pick<UiPageContent, 'nowMs' | 'seen' | 'seenChanges' | 'watched'>;
 
 function watchedSinceMs({ nowMs, seen, watched = [] }: Seen): number {
   const sinceMs = Math.min(nowMs, ...[...seen, ...watched].map(({ fromMs }) => fromMs));
@@ -54,21 +56,29 @@ export function describeWatch(content: Seen): string {
   return `Watched since ${since.toISOString().slice(11, 16)} UTC${day}${gaps.length > 0 ? ', with gaps' : ''}`;
 }
 
-const whyLogsAreMissing = {
-  pods: 'a pod’s log is gone with the pod, as after a rollout or a drain',
-  files: 'the files do not cover them',
-};
+/** Says for which times the page knows all rejections and thefts. */
+export function describeCoverage(content: UiPageContent, window: string): string {
+  if (content.logSource === 'files') return describeFiles(content.seen);
+  return `${describeWatch(content)}. ${describeMissingLogs(content, window)}`;
+}
+
+/** Names the times that the files cover. Watching the locks adds none, because only lockwarden's records show rejections and thefts. */
+function describeFiles(seen: readonly TimePeriod[]): string {
+  const whole = spanningPeriodOf(seen);
+  const only = 'Rejections and thefts come only from the files';
+  if (whole === null) return `${only}, which are not known to be complete for any time.`;
+  const gaps = subtractPeriods([whole], seen).length > 0 ? ', with gaps' : '';
+  const period = `${formatMoment(whole.fromMs)} to ${formatMoment(whole.toMs)}${gaps}`;
+  return `${only}, which cover ${period}. Earlier and later ones are not known.`;
+}
 
 /** Warns if the logs do not cover the chosen window, so that a lock without rejections is not taken for a quiet one. Otherwise empty. */
-export function describeMissingLogs(
-  { nowMs, seen, locks, logSource = 'pods' }: UiPageContent,
-  window: string,
-): string {
+function describeMissingLogs({ nowMs, seen, locks }: UiPageContent, window: string): string {
   const hasRecords = locks.some(({ entries }) => entries.some(({ kind }) => kind === 'rejection'));
   if (seen.length === 0 && !hasRecords) return 'No log covers this time, so rejections are not known.';
   const fromMs = nowMs - Math.min(timeWindowLengthMs(window), uiHistoryMs);
   if (subtractPeriods([{ fromMs, toMs: nowMs }], seen).length === 0) return '';
-  return `Rejections at other times may be missing: ${whyLogsAreMissing[logSource]}.`;
+  return 'Rejections at other times may be missing: a pod’s log is gone with the pod, as after a rollout or a drain.';
 }
 
 /** The period that the timelines cover: the chosen window, or for `auto` and `all` as much of it as the locks' events need. */
@@ -100,17 +110,17 @@ export function periodToDraw(locks: readonly ShownLock[], window: string, conten
 export function timelineToDraw(
   { entries, now, observed, createdMs = null, ...lock }: ShownLock,
   period: TimePeriod,
-  { nowMs, seen, watched = [] }: Seen,
+  { nowMs, seen, seenChanges = seen, watched = [] }: Seen,
 ): LockTimeline {
   const isFirstOfName =
     createdMs !== null && entries.every(({ atMs }) => atMs >= createdMs - creationSlackMs);
   const fromMs = isFirstOfName ? Math.max(period.fromMs, createdMs) : period.fromMs;
   // The logs say nothing about an excluded lock.
-  const isExcluded = protectionLabel(lock.row) === rowLabels.excluded || lock.row?.isOlderInUse === true;
-  const gaps = subtractPeriods([period], isExcluded ? watched : [...seen, ...watched]);
+  const isExcluded = protectionLabel(lock) === rowLabels.excluded || lock.row?.isOlderInUse === true;
+  const gaps = subtractPeriods([period], isExcluded ? watched : [...seenChanges, ...watched]);
   const timeline = lockTimelineOf(lock, entries, {
     asked: { fromMs, toMs: nowMs },
-    now,
+    ...(lock.isUnread !== true && { now }),
     losses: observed,
     gaps,
   });

@@ -4,7 +4,7 @@ import { parsePort } from '../../webhook/replica/config.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { listenOn } from '../../webhook/https/listen.ts';
-import { withCaveatsPrinted, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
+import { logSourcesOf, withCaveatsPrinted, type SourceFlags } from '../cli/review-io.ts';
 import { createPageKey, pathBehindKey } from './key.ts';
 import { isFromAnotherUser } from './other-users.ts';
 import { uiPageCss } from './assets.ts';
@@ -30,10 +30,7 @@ export interface RunningUiServer {
 export async function serveUi({ port, ...options }: UiOptions, io: CommandIo): Promise<RunningUiServer> {
   const portNumber = parsePort('--port', port);
   const cluster = options.files.length === 0 && options.live !== true;
-  const locks = await LiveLocks.start(
-    await locateLogSources({ ...options, cluster }, io),
-    withCaveatsPrinted(io),
-  );
+  const locks = await LiveLocks.start(logSourcesOf({ ...options, cluster }, io), withCaveatsPrinted(io));
   const key = createPageKey();
   const server = createServer((request, response) => {
     answer(locks, key, request).then(
@@ -54,7 +51,9 @@ export async function serveUi({ port, ...options }: UiOptions, io: CommandIo): P
   };
   try {
     const url = `http://${loopback}:${await listenOn(server, portNumber, loopback, '--port')}/${key}/`;
-    return { url, watching: locks.watching, stop };
+    const watching = locks.watching();
+    watching.catch(() => undefined); // The caller need not await it.
+    return { url, watching, stop };
   } catch (error) {
     await stop();
     throw error;

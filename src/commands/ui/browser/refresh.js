@@ -1,17 +1,17 @@
 /**
- * Fetches the page every two seconds, and changes only the nodes that differ, so that selected text stays selected. Each page says for how
+ * Fetches the page every second, and changes only the nodes that differ, so that selected text stays selected. Each page says for how
  * long it is current. If no newer one arrives by then, for whatever reason, its claims are replaced (see claim.ts).
  */
 
 /** @typedef {{ key: string, index: number, path?: string }} Place How to find an element again: see `keyOf`. */
 /** @typedef {{ wallMs: number, runningMs: number }} Moment */
 
-/** LIMIT: feels live, and lets a few fetches fail before the page expires. */
-const pollMs = 2000;
+/** LIMIT: a page is current for under four seconds, so this lets two fetches fail. */
+const pollMs = 1000;
 /** LIMIT: longer than the server waits for the cluster. */
 const fetchTimeoutMs = 15_000;
 /** LIMIT: how often the page's age is checked. A single timer would not do, because timers stand still while the machine sleeps. */
-const checkMs = 200;
+const checkMs = 100;
 
 /** @type {(selector: string, root?: ParentNode) => HTMLElement[]} */
 const all = (selector, root = document) => Array.from(root.querySelectorAll(selector));
@@ -163,6 +163,20 @@ form?.addEventListener('submit', (event) => {
   event.preventDefault();
   void filter().then(() => all('.locks a')[0]?.focus());
 });
+
+/** Scrolls the list of rejections to where it was on the last page, and then as far as it takes to show the selected one. */
+function restoreList() {
+  const [list] = all('.rejections ol');
+  const [selected] = all('.rejections [aria-current]');
+  if (list === undefined || selected === undefined) return;
+  const lowest = selected.offsetTop + selected.offsetHeight - list.clientHeight;
+  const before = Number(sessionStorage.getItem('listTop'));
+  list.scrollTop = Math.min(Math.max(before, lowest), selected.offsetTop);
+}
+restoreList();
+addEventListener('pagehide', () =>
+  sessionStorage.setItem('listTop', String(all('.rejections ol')[0]?.scrollTop ?? 0)),
+);
 
 document.addEventListener('click', (event) => {
   const link = /** @type {Element} */ (event.target).closest('a');

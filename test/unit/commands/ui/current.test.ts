@@ -18,6 +18,7 @@ import { heartbeat, install, metadataOf, ownNamespace, proof } from '../../../su
 import { hourMs, lease, orders, t0 } from '../../../support/inspect/leases.ts';
 import type { Asked } from '../../../support/kube-client/fake-api-server.ts';
 import { patience } from '../../../support/patience.ts';
+import { changes, makeAuditOnly, suspendedByAlex, suspendNamespace } from './changes.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
 
 const pod = 'orders-controller-manager-7d4b9c6f5d-x2b4k';
@@ -71,10 +72,11 @@ const lockPage = (content: UiPageContent) =>
   textOf(renderLockDetailPage(content, '/lease/team/orders', none));
 
 /** The words that claim protection or liveness, on all three kinds of page. */
-function claimsIn(content: UiPageContent): readonly string[] {
+function claimsIn(ofFile: UiPageContent): readonly string[] {
+  const content = { ...ofFile, logSource: 'pods' } as const;
   const pages = [renderLockListPage(content, none), notFoundPage(content, '/none', none)].map(textOf);
   const text = [...pages, lockPage(content)].join('\n');
-  return [...new Set(text.match(/Protected|(?<!not )protected|no problems|live$/gm))].sort();
+  return [...new Set(text.match(/Protected|(?<![Nn]ot )protected|no problems|live$/gm))].sort();
 }
 const allClaims = ['Protected', 'live', 'no problems', 'protected'];
 
@@ -87,7 +89,7 @@ describe('the content', () => {
     const resume = hang(isHanging);
     pass(3_000);
     expect(claimsIn(await live.content())).toEqual(allClaims);
-    pass(9_500);
+    pass(1_000);
     expect(claimsIn(await live.content())).toEqual([]);
     resume();
     await expect
@@ -105,30 +107,116 @@ describe('the content', () => {
     expect(lockPage(content)).toContain('as they were at 12:00:00 UTC');
   });
 
-  it('stays current during a long read, and shows a suspension meanwhile', async () => {
+  it.each(changes)('follows %s, and its end, at the next read', async (_, change, shown) => {
     const live = await open();
-    hang((path) => path.endsWith('lockpolicies'));
-    for (let polls = 0; polls < 5; polls += 1) {
-      pass(4_000);
-      await expect.poll(async () => (await live.content()).currentForMs, patience).toBe(9_000);
-    }
-    cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: metadataOf('suspended') });
-    await expect
-      .poll(async () => (pass(3_000), lockPage(await live.content())), patience)
-      .toMatch(/Not protected.*suspended/);
+    const undo = change(cluster);
+    pass(1_000);
+    expect(lockPage(await live.content(60_000))).toMatch(shown);
+    undo();
+    pass(1_000);
+    expect(claimsIn(await live.content(60_000))).toEqual(allClaims);
   });
 
-  it('stays current while each answer comes in time, however long the whole read takes', async () => {
+  it.each(['lockpolicies', '/namespaces', '/rolebindings', 'validatingwebhookconfigurations/lockwarden'])(
+    'expires within four seconds if only %s hangs',
+    async (end) => {
+      const live = await open();
+      hang((path) => path.endsWith(end));
+      pass(2_000);
+      expect(claimsIn(await live.content())).toEqual(allClaims);
+      pass(2_000);
+      expect(claimsIn(await live.content())).toEqual([]);
+    },
+  );
+
+  it('expires if the policies fail, although other requests are answered', async () => {
     const live = await open();
     const { intercept } = cluster;
-    const slow = [objectPath(suspensionPlace(ownNamespace)), heartbeat];
     cluster.intercept = (asked) => {
-      if (slow.includes(asked.url.pathname)) pass(6_000);
+      if (!asked.url.pathname.endsWith('lockpolicies')) return intercept(asked);
+      asked.reply(500, {});
+      return true;
+    };
+    pass(4_000);
+    expect((await live.content(60_000)).currentForMs).toBe(0);
+  });
+
+  it('counts an answer’s age from its request', async () => {
+    const live = await open();
+    const { intercept } = cluster;
+    cluster.intercept = (asked) => {
+      if (asked.url.pathname.endsWith('/clusterlockpolicies')) pass(4_000);
       return intercept(asked);
     };
-    pass(3_000);
-    expect(claimsIn(await live.content(60_000))).toEqual(allClaims);
-    expect(nowMs).toBeGreaterThanOrEqual(15_000);
+    pass(1_000);
+    expect(claimsIn(await live.content(60_000))).toEqual([]);
+  });
+
+  it('expires within ten seconds if the heartbeat hangs, and within four of a suspension', async () => {
+    const [quiet, suspended] = [await open(), await open()];
+    hang((path) => path === heartbeat);
+    pass(8_000);
+    await expect.poll(async () => claimsIn(await quiet.content(100)), patience).toEqual(allClaims);
+    cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: metadataOf('suspended') });
+    expect(claimsIn(await suspended.content())).toEqual([]);
+    cluster.objects.delete(objectPath(suspensionPlace(ownNamespace)));
+    pass(2_000);
+    expect(claimsIn(await quiet.content())).toEqual([]);
+  });
+
+  it('follows the mode while the search for problems hangs, and stops saying "no problems"', async () => {
+    const live = await open();
+    hang((path) => path.endsWith('/events'));
+    const claimsAfter = (ms: number) => {
+      pass(ms);
+      return expect.poll(async () => claimsIn(await live.content(100)), patience);
+    };
+    await claimsAfter(30_000).toEqual(allClaims);
+    await claimsAfter(90_000).toEqual(['Protected', 'live', 'protected']);
+    makeAuditOnly(cluster);
+    await claimsAfter(1_000).toEqual(['live']);
+  });
+});
+
+describe('a suspended namespace', () => {
+  it('is explained in the list, also without locks, and only on the pages of its own locks', async () => {
+    suspendNamespace(cluster, 'team');
+    suspendNamespace(cluster, 'empty');
+    const content = await (await open()).content(60_000);
+    expect(textOf(renderLockListPage(content, none))).toContain(`Namespace empty ${suspendedByAlex}`);
+    expect(lockPage(content)).toContain(`Namespace team ${suspendedByAlex}`);
+    expect(lockPage(content)).not.toContain('Namespace empty');
+  });
+
+  it('is listed among many', async () => {
+    for (const namespace of 'abcdefg') suspendNamespace(cluster, namespace);
+    const page = renderLockListPage(await (await open()).content(60_000), none);
+    expect(page).toMatch(/<summary>2 more suspended namespaces<\/summary>.*Namespace f.*Namespace g/);
+  });
+});
+
+describe('among many locks', () => {
+  it('the unprotected ones come first, and have a filter', async () => {
+    const free = Array.from({ length: 60 }, (_, index) => [`a${index}`, { holder: null }] as const);
+    cluster.leases('team', { ...Object.fromEntries(free), orders: { holder: 'alice' } });
+    const content = await (await open()).content(60_000);
+    const names = (query: string) =>
+      renderLockListPage(content, new URLSearchParams(query)).match(/(?<=class="name"><b>)\w+/g);
+    expect(names('')?.[0]).toBe('orders');
+    expect(renderLockListPage(content, none)).toContain(
+      'problem=partly+protected">partly protected <b>1</b>',
+    );
+    expect(names('problem=partly+protected')).toEqual(['orders']);
+  });
+
+  it('the counts agree with the number that can be stolen', async () => {
+    cluster.leases('team', {
+      orders: { holder: 'alice' },
+      old: { holder: 'bob', renewedAgoMs: 100 * hourMs },
+    });
+    const { verdict, counts } = (await (await open()).content(60_000)).protection;
+    expect(verdict.sentence).toMatch(/^1 lock can be stolen/);
+    expect(counts?.split(', ').toSorted()).toEqual(['1 abandoned', '1 partly protected']);
   });
 });
 

@@ -10,12 +10,13 @@ import { timeCoverageOf } from '../../../../src/features/summary/coverage.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
 import { startChromium } from '../../../support/chromium.ts';
-import { tempFile } from '../../../support/commands/review.ts';
+import { fakeIo, tempFile } from '../../../support/commands/review.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../../support/inspect/installed.ts';
 import { lease, orders, t0 } from '../../../support/inspect/leases.ts';
 import { changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { patience } from '../../../support/patience.ts';
+import { changes, makeAuditOnly } from './changes.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
 
 const browser = await startChromium();
@@ -81,32 +82,46 @@ const untilClaims = (page: Page, expected: boolean) =>
   expect.poll(() => page.evaluate(claims), patience).toBe(expected);
 
 /** Resolves to the milliseconds until the page claims nothing. The page measures them itself, so that a busy test process adds none. */
-async function msUntilNoClaim(page: Page): Promise<unknown> {
+function msUntilNoClaim(page: Page): Promise<unknown> {
+  return msUntil(page, `!${claims}`);
+}
+
+async function msUntil(page: Page, condition: string): Promise<unknown> {
   return page.evaluate(`new Promise((resolve) => {
     const startMs = performance.now();
-    setInterval(() => ${claims} || resolve(performance.now() - startMs), 50);
+    setInterval(() => ${condition} && resolve(performance.now() - startMs), 50);
   })`);
 }
 
+/** Delays each answer of the API server. The returned function ends that. */
+function delayAnswers(ms: number): () => void {
+  const { intercept } = cluster;
+  cluster.intercept = (asked) => {
+    void setTimeout(ms).then(() => (intercept(asked) ? undefined : cluster.carryOut(asked)));
+    return true;
+  };
+  return () => (cluster.intercept = intercept);
+}
+
 describe.skipIf(browser === null)('an open page', () => {
-  it('claims nothing ten seconds after `ui` hangs, and recovers by itself', async () => {
+  it('claims nothing four seconds after `ui` hangs, and recovers by itself', async () => {
     const relay = await relayTo(await serve());
     const paths = ['', 'lease/team/orders', 'lease/team/none'];
     const pages = await Promise.all(paths.map((path) => open(relay.url + path)));
     for (const page of pages) await untilClaims(page, true);
     await pages[1]!.evaluate(`getSelection().selectAllChildren(document.querySelector('main'))`);
     relay.stall();
-    for (const ms of await Promise.all(pages.map(msUntilNoClaim))) expect(ms).toBeLessThan(10_000);
+    for (const ms of await Promise.all(pages.map(msUntilNoClaim))) expect(ms).toBeLessThan(4_000);
     for (const page of pages) {
       expect(await page.evaluate('document.title')).toMatch(/^Out of date: /);
-      expect(await page.locator('#status').textContent()).toMatch(/^no answer since 12:00:\d\d UTC$/);
+      expect(await page.locator('#status').textContent()).toMatch(/^out of date, from 12:00:\d\d UTC$/);
     }
     relay.resume();
     for (const page of pages) await untilClaims(page, true);
     expect(await pages[0]!.evaluate('document.title')).toBe('1 lock - lockwarden');
   });
 
-  it('claims nothing ten seconds after `ui` ends, the API server hangs, or its tab is hidden', async () => {
+  it('claims nothing four seconds after `ui` ends, the API server hangs, or its tab is hidden', async () => {
     const [ending, running] = await Promise.all([serve(), serve()]);
     const [ended, hidden, hanging] = await Promise.all(
       [ending, running, running].map(({ url }) => open(url)),
@@ -114,11 +129,10 @@ describe.skipIf(browser === null)('an open page', () => {
     for (const page of [ended!, hidden!, hanging!]) await untilClaims(page, true);
     await hidden!.evaluate(`Object.defineProperty(document, 'hidden', { value: true }); null`);
     await ending.stop();
-    for (const ms of await Promise.all([ended!, hidden!].map(msUntilNoClaim)))
-      expect(ms).toBeLessThan(10_000);
+    for (const ms of await Promise.all([ended!, hidden!].map(msUntilNoClaim))) expect(ms).toBeLessThan(4_000);
     await untilClaims(hanging!, true);
     cluster.intercept = () => true;
-    expect(await msUntilNoClaim(hanging!)).toBeLessThan(10_000);
+    expect(await msUntilNoClaim(hanging!)).toBeLessThan(4_000);
   });
 
   it('claims nothing as soon as the machine wakes', async () => {
@@ -127,22 +141,83 @@ describe.skipIf(browser === null)('an open page', () => {
     await untilClaims(page, true);
     relay.stall();
     await page.evaluate('{ const { now } = Date; Date.now = () => now() + 3_600_000; }');
-    expect(await msUntilNoClaim(page)).toBeLessThan(3_000);
+    expect(await msUntilNoClaim(page)).toBeLessThan(1_500);
   });
 
-  it('stays live while each request to the API server takes two seconds', async () => {
+  it('follows each change within four seconds, or says that it is out of date', async () => {
+    const page = await open(`${(await serve()).url}lease/team/orders`);
+    for (const [name, change, shown] of changes) {
+      await untilClaims(page, true);
+      await page.locator('h1', { hasText: '· protected' }).waitFor();
+      const undo = change(cluster);
+      const isHonest = `(${shown}.test(document.body.innerText) || document.title.startsWith('Out of date'))`;
+      expect(await msUntil(page, isHonest), name).toBeLessThan(4_000);
+      await expect.poll(() => page.evaluate('document.body.innerText'), patience).toMatch(shown);
+      undo();
+    }
+  });
+
+  it('stays live while each request to the API server takes 300 ms', async () => {
     const page = await open((await serve()).url);
     await untilClaims(page, true);
-    const { intercept } = cluster;
-    cluster.intercept = (asked) => {
-      void setTimeout(2_000).then(() => (intercept(asked) ? undefined : cluster.carryOut(asked)));
-      return true;
-    };
+    delayAnswers(300);
     await page.evaluate(
       `setInterval(() => (window.wasLost ||= document.querySelector('.lost') !== null), 50)`,
     );
-    await setTimeout(25_000);
+    await setTimeout(12_000);
     expect(await page.evaluate('window.wasLost')).toBe(false);
+  });
+
+  it('is out of date while each request takes three seconds, and then shows what has changed', async () => {
+    const page = await open((await serve()).url);
+    await untilClaims(page, true);
+    const speedUp = delayAnswers(3_000);
+    makeAuditOnly(cluster);
+    expect(await msUntilNoClaim(page)).toBeLessThan(4_000);
+    await page.evaluate(`setInterval(() => (window.hasClaimed ||= ${claims}), 50)`);
+    await setTimeout(8_000);
+    expect(await page.evaluate('window.hasClaimed')).toBe(false);
+    expect(await page.locator('#protection').textContent()).toContain('This page is out of date');
+    speedUp();
+    await page.locator('.locks .protection', { hasText: 'audit only' }).waitFor();
+  });
+
+  it('pages through a lock’s rejections, and a click leaves their list where it is', async () => {
+    const log = Array.from({ length: 130 }, (_, index) =>
+      rejectionLine(`r${index}`, {
+        time: new Date(t0 - index * 1_000).toISOString(),
+        wouldBeHolder: `b-${index}`,
+      }),
+    );
+    const page = await open(`${(await serve(log)).url}lease/team/orders`);
+    const listTop = () => page.evaluate(`document.querySelector('.rejections ol').scrollTop`);
+    await page.locator('.pages', { hasText: '1 to 100 of 130' }).waitFor();
+    const item = page.locator('.rejections li a[href*="r60#"]');
+    await item.focus();
+    const before = await listTop();
+    expect(before).toBeGreaterThan(1_000);
+    await item.click();
+    await page.locator('body.live .rejections a[href*="r60#"][aria-current]').waitFor();
+    expect(await listTop()).toBe(before);
+    await page.locator('.pages a[rel=next]').click();
+    await page.locator('body.live .pages', { hasText: '101 to 130 of 130' }).waitFor();
+    expect(await page.locator('.rejections li').count()).toBe(30);
+    expect(await listTop()).toBe(0);
+  });
+
+  it('shows a file while the cluster fails, and the cluster once it answers', async () => {
+    const { intercept } = cluster;
+    cluster.intercept = (asked) => (asked.reply(503, {}), true);
+    const files = [tempFile(`${rejectionLine('', { time: new Date().toISOString() })}\n`)];
+    const options = { kubeconfig, namespace: 'team', files, port: '0', lockwardenNamespace: ownNamespace };
+    const served = await serveUi(options, fakeIo().io);
+    onTestFinished(() => served.stop());
+    const page = await open(served.url);
+    await page.locator('i.rejected').waitFor();
+    expect(await page.locator('#protection').textContent()).toContain('only the files are shown');
+    expect(await page.evaluate(claims)).toBe(false);
+    cluster.intercept = intercept;
+    await page.locator('.locks .protection', { hasText: /^protected$/ }).waitFor();
   });
 
   it('keeps a selection, and still updates', async () => {

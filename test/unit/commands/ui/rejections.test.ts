@@ -11,9 +11,10 @@ import { serveUi } from '../../../../src/commands/ui/server.ts';
 import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
-import { sources, tempFile } from '../../../support/commands/review.ts';
+import { fakeIo, sources, tempFile } from '../../../support/commands/review.ts';
 import { hourMs, t0 } from '../../../support/inspect/leases.ts';
 import { rejectionLine } from '../../../support/inspect/log-lines.ts';
+import { kubeconfigText, startFakeApiServer } from '../../../support/kube-client/fake-api-server.ts';
 import { patience } from '../../../support/patience.ts';
 import { afterRollout, clockAtT0, install, row } from '../review/support/installation.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
@@ -111,6 +112,67 @@ it.each(['the summary', 'a saved report'])('shows a rejection whose pod is gone,
   onTestFinished(() => ui.stop());
   const page = async () => (await fetch(`${ui.url}lease/team/orders?for=6h`)).text();
   await expect.poll(page, patience).toContain('<small>rejected, 2026-03-01 10:30:00 UTC');
+});
+
+describe('with a saved list', () => {
+  async function save(more: { limit?: string } = {}): Promise<{ kubeconfig: string; file: string }> {
+    const violations = [row([90], { instance: 'old' }), row([80], { instance: 'old', name: 'payments' })];
+    const { kubeconfig, review } = await install(afterRollout({ violations }));
+    const { out } = await review({ output: 'json', since: '3h', until: '70m', ...more });
+    return { kubeconfig, file: tempFile(out) };
+  }
+
+  async function open(kubeconfig: string, file: string): Promise<(path: string) => Promise<string>> {
+    const ui = await serveUi(
+      { ...sources, kubeconfig, files: [file], port: '0' },
+      { ...fakeIo().io, clock: clockAtT0 },
+    );
+    onTestFinished(() => ui.stop());
+    const page = async (path: string) => (await fetch(`${ui.url}${path}?for=6h`)).text();
+    await expect.poll(() => page(''), patience).toContain('<i class="recorded">');
+    return page;
+  }
+
+  async function unreachable(): Promise<string> {
+    const server = await startFakeApiServer();
+    await server.close();
+    return tempFile(kubeconfigText(server.url, 'team'));
+  }
+
+  it('the page names the time that the list covers, and draws no holder in it', async () => {
+    const { kubeconfig, file } = await save();
+    const page = await (await open(kubeconfig, file))('lease/team/orders');
+    expect(page).toMatch(
+      /cover 2026-03-01 09:00:00 UTC.* to 2026-03-01 10:50:00 UTC.*later ones are not known/,
+    );
+    expect(page).not.toContain('Watched since');
+    expect(page).toContain('class="unknown');
+  });
+
+  it('a shortened list covers no time', async () => {
+    const { kubeconfig, file } = await save({ limit: '1' });
+    expect(await (await open(kubeconfig, file))('')).toContain('not known to be complete for any time');
+  });
+
+  it('the page works without the cluster, and does not say that the locks are absent or free', async () => {
+    const page = await open(await unreachable(), (await save()).file);
+    const [list, lock] = [await page(''), await page('lease/team/orders')];
+    expect(list).toContain('<h1>2 locks</h1>');
+    expect(list).toContain('only the files are shown, because the cluster cannot be read');
+    expect(list).not.toMatch(/absent|"none">nobody/);
+    expect(lock).toContain('Who holds this lock now is not known');
+    expect(lock).toContain('2026-03-01 10:30:00 UTC');
+  });
+
+  it('a misspelt context is still an error, as is an unreachable cluster without files', async () => {
+    const options = { ...sources, kubeconfig: await unreachable(), port: '0' };
+    await expect(serveUi({ ...options, files: [tempFile()], context: 'prdo' }, fakeIo().io)).rejects.toThrow(
+      'prdo',
+    );
+    await expect(serveUi({ ...options, files: [] }, fakeIo().io)).rejects.toMatchObject({
+      kind: 'unreachable',
+    });
+  });
 });
 
 it.each([

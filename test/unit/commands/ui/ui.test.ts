@@ -199,7 +199,16 @@ describe('lockwarden ui', () => {
 
   it('has as many rows behind each count as it says', async () => {
     const links = [...(await get('/')).body.matchAll(/href="([^"]+)"[^>]*>([\w -]+) <b>(\d+)</g)];
-    const names = ['overview', 'any problem', 'rejected', 'recorded', 'expired', 'excluded', 'absent'];
+    const names = [
+      'overview',
+      'any problem',
+      'rejected',
+      'recorded',
+      'expired',
+      'excluded',
+      'absent',
+      'not protected',
+    ];
     expect(links.map(([, , name]) => name)).toEqual(names);
     for (const [, href = '', name, count] of links) {
       const { body } = await get(href);

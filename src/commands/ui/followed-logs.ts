@@ -1,0 +1,100 @@
+/** Follows lockwarden's logs or the given files for the live page, and keeps their newest records. */
+import type { LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
+import type { TimePeriod } from '../../features/summary/coverage.ts';
+import type { UnreadData } from '../../inspect/cluster/snapshot/limits.ts';
+import { periodBefore } from '../../inspect/logs/asked-period.ts';
+import { LogCollector, type LogListeners } from '../../inspect/logs/collector.ts';
+import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { followLogs } from '../../inspect/logs/read.ts';
+import type { LogReaderIo, LogSourceOptions } from '../../inspect/logs/source.ts';
+import { isTransientError, KubeError } from '../../kube-client/errors.ts';
+import { Backoff } from '../../runtime/backoff.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+
+/** LIMIT: the pods' logs are read one day back. */
+export const uiHistoryMs = 86_400_000;
+/** LIMIT: this many lost leaders are a busy cluster's day. */
+const lossesMax = 10_000;
+/** LIMIT: when to retry reading logs after a permanent error: lockwarden may be installed, or a permission granted, later. */
+const logRetryMs = 15_000;
+/** LIMIT: the back-off after a transient error. Each attempt asks for a day of logs, so a busy API server should get few. */
+const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
+
+interface FollowerIo extends LogReaderIo {
+  /** The time by the API server's clock, if that is known. */
+  readonly nowMs: () => number;
+  readonly signal: AbortSignal;
+}
+
+export class FollowedLogs {
+  readonly records = new NewestLogEntries();
+  readonly thefts = new NewestLogEntries();
+  readonly losses: LossWithFacts[] = [];
+  readonly source: 'pods' | 'files';
+  readonly #namespace: string | undefined;
+  readonly #io: FollowerIo;
+  readonly #errors = new Map<LogSourceOptions, UnreadData>();
+  readonly #collectors = new Map<LogSourceOptions, LogCollector>();
+
+  constructor(options: LogSourceOptions, io: FollowerIo) {
+    this.source = options.files.length === 0 ? 'pods' : 'files';
+    this.#namespace = options.namespace;
+    this.#io = io;
+    // Follow each file separately, so that retrying one does not open the others again.
+    for (const file of new Set(options.files)) void this.#follow({ ...options, files: [file] });
+    if (this.source === 'pods') void this.#follow(options);
+  }
+
+  get limits(): readonly UnreadData[] {
+    return [...this.#errors.values()];
+  }
+
+  /** The periods up to `untilMs` of which all violations are known, and with `needsChanges` also all changes of holder. */
+  seen(untilMs: number, { needsChanges }: { readonly needsChanges: boolean }): readonly TimePeriod[] {
+    const namespace = this.#namespace;
+    const wanted = { filters: namespace === undefined ? {} : { namespace }, needsChanges };
+    const fromMs = this.source === 'files' ? null : this.#io.nowMs() - uiHistoryMs;
+    const question = { fromMs, nowMs: untilMs, namespace: null, wanted };
+    return [...this.#collectors.values()].flatMap((each) => each.coverage(question).seen);
+  }
+
+  #listeners(): LogListeners {
+    return {
+      onEntry: (entry) => {
+        if (this.#namespace === undefined || entry.record.namespace === this.#namespace)
+          this.records.add(entry);
+      },
+      onLoss: (loss) => {
+        this.losses.push(loss);
+        if (this.losses.length > lossesMax) this.losses.shift();
+      },
+      onTheft: (theft) => this.thefts.add(theft),
+    };
+  }
+
+  async #follow(options: LogSourceOptions): Promise<void> {
+    const { signal } = this.#io;
+    const backoff = new Backoff(logRetries);
+    while (!signal.aborted) {
+      try {
+        this.#errors.delete(options);
+        const collector = new LogCollector(this.#listeners());
+        this.#collectors.set(options, collector);
+        const period = periodBefore(this.#io.nowMs(), uiHistoryMs);
+        await followLogs({ ...options, period }, this.#io, collector, signal);
+        return;
+      } catch (error) {
+        if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
+        this.#collectors.delete(options);
+        this.#errors.set(options, unreadLogs(error));
+        await this.#io.sleep(isTransientError(error) ? backoff.nextMs() : logRetryMs, signal);
+      }
+    }
+  }
+}
+
+function unreadLogs(error: LockwardenError | KubeError): UnreadData {
+  const consequence = 'rejections are not known';
+  if (error instanceof KubeError) return { consequence, error };
+  return { consequence: `${consequence}: ${error.message}`, error: null };
+}
