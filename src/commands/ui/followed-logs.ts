@@ -7,6 +7,7 @@ import { LogCollector, type LogListeners } from '../../inspect/logs/collector.ts
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { followLogs } from '../../inspect/logs/read.ts';
 import type { LogReaderIo, LogSourceOptions } from '../../inspect/logs/source.ts';
+import { defaultRequestTimeoutMs } from '../../kube-client/client.ts';
 import { isTransientError, KubeError } from '../../kube-client/errors.ts';
 import { Backoff } from '../../runtime/backoff.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
@@ -33,7 +34,8 @@ export class FollowedLogs {
   readonly source: 'pods' | 'files';
   readonly #namespace: string | undefined;
   readonly #io: FollowerIo;
-  readonly #errors = new Map<LogSourceOptions, UnreadData>();
+  /** The last error of each source. It is shown until a retry has lasted for longer than a failure would take. */
+  readonly #errors = new Map<LogSourceOptions, { readonly limit: UnreadData; readonly until: number }>();
   readonly #collectors = new Map<LogSourceOptions, LogCollector>();
 
   constructor(options: LogSourceOptions, io: FollowerIo) {
@@ -46,7 +48,8 @@ export class FollowedLogs {
   }
 
   get limits(): readonly UnreadData[] {
-    return [...this.#errors.values()];
+    const now = this.#io.clock.monotonicMs();
+    return [...this.#errors.values()].filter(({ until }) => now < until).map(({ limit }) => limit);
   }
 
   /** The periods up to `untilMs` of which all violations are known, and with `needsChanges` also all changes of holder. */
@@ -77,7 +80,6 @@ export class FollowedLogs {
     const backoff = new Backoff(logRetries);
     while (!signal.aborted) {
       try {
-        this.#errors.delete(options);
         const collector = new LogCollector(this.#listeners());
         this.#collectors.set(options, collector);
         const period = periodBefore(this.#io.nowMs(), uiHistoryMs);
@@ -86,8 +88,10 @@ export class FollowedLogs {
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
         this.#collectors.delete(options);
-        this.#errors.set(options, unreadLogs(error));
+        const limit = unreadLogs(error);
+        this.#errors.set(options, { limit, until: Infinity });
         await this.#io.sleep(isTransientError(error) ? backoff.nextMs() : logRetryMs, signal);
+        this.#errors.set(options, { limit, until: this.#io.clock.monotonicMs() + defaultRequestTimeoutMs });
       }
     }
   }

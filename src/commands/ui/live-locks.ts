@@ -183,11 +183,12 @@ export class LiveLocks {
     const { cluster } = watch;
     const snapshot = cluster.snapshot();
     const assessment = assessCluster(snapshot);
-    const { periods, lastLiveMs } = watch.noteWatch();
+    const nowMs = watch.serverMs();
+    const { periods, lastLiveMs } = watch.noteWatch(nowMs);
     const content = {
       ...this.#coverage(lastLiveMs),
       context: watch.context,
-      nowMs: watch.serverMs(),
+      nowMs,
       answeredMs: watch.serverMs(cluster.readAt),
       isOutdated: !cluster.watched.isLive,
       watched: periods,

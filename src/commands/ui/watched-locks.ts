@@ -77,10 +77,10 @@ export class WatchedLocks {
     this.scope.client.close();
   }
 
-  /** Notes whether the watch is live now. Returns the periods in which it was, and the last such moment. */
-  noteWatch(): { readonly periods: readonly TimePeriod[]; readonly lastLiveMs: number } {
+  /** Notes whether the watch is live at `nowMs`. Returns the periods in which it was, and the last such moment. */
+  noteWatch(nowMs: number): { readonly periods: readonly TimePeriod[]; readonly lastLiveMs: number } {
     if (this.cluster.watched.isLive) {
-      this.#lastLiveMs = this.serverMs();
+      this.#lastLiveMs = nowMs;
       this.#periods = mergePeriods([...this.#periods, { fromMs: this.#lastLiveMs, toMs: Infinity }]);
     } else this.#periods = clipPeriods({ fromMs: 0, toMs: this.#lastLiveMs }, this.#periods);
     return { periods: this.#periods, lastLiveMs: this.#lastLiveMs };

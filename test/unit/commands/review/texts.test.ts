@@ -87,7 +87,7 @@ test.for(['not-installed', 'enforcing', 'older-release', 'without-permissions'])
   try {
     // The logs are read in the background. The page's clock runs on, so the time of its start is left out.
     const settled =
-      state in { enforcing: 1, 'older-release': 1 } ? /Watched since (?!12:)/ : /rejections are not known/;
+      state in { enforcing: 1, 'older-release': 1 } ? /Watched since (?!12:)/ : /rejections are not known:/;
     await expect.poll(lines, patience).toMatch(settled);
     const text = (await lines()).replace(/since 12:\d\d/, 'since NOW');
     await expect(text).toMatchFileSnapshot(`texts/ui-${state}.txt`);

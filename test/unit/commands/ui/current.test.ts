@@ -1,6 +1,8 @@
 /** For how long the live page is current, and that it agrees with `lockwarden locks`. The test sets the clock. */
+import { rm, writeFile } from 'node:fs/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
+import { FollowedLogs } from '../../../../src/commands/ui/followed-logs.ts';
 import { heldSinceMs } from '../../../../src/commands/ui/held-since.ts';
 import { LiveLocks, type ShownLock, type UiPageContent } from '../../../../src/commands/ui/live-locks.ts';
 import { notFoundPage, renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
@@ -176,6 +178,27 @@ describe('the content', () => {
     makeAuditOnly(cluster);
     await claimsAfter(1_000).toEqual(['live']);
   });
+});
+
+it('an unreadable log is reported until a retry has worked for a while', async () => {
+  const file = tempFile();
+  await rm(file);
+  const retry = Promise.withResolvers<undefined>();
+  const real = processIo();
+  const sleep = vi.fn(real.sleep).mockReturnValueOnce(retry.promise);
+  const stopping = new AbortController();
+  onTestFinished(() => stopping.abort());
+  const logs = new FollowedLogs(
+    { ...common, files: [file], period: { fromMs: null, toMs: null, nowMs: t0 }, cluster: false },
+    { ...real, clock, sleep, nowMs: clock.wallMs, signal: stopping.signal, onCaveat: () => undefined },
+  );
+  await expect.poll(() => logs.limits, patience).toHaveLength(1);
+  await writeFile(file, '');
+  retry.resolve(undefined);
+  await vi.waitUntil(() => sleep.mock.calls.length > 1, patience);
+  expect(logs.limits).toHaveLength(1);
+  pass(10_000);
+  expect(logs.limits).toEqual([]);
 });
 
 describe('a suspended namespace', () => {
