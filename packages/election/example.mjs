@@ -29,6 +29,8 @@ const elector = new Elector({
 });
 
 const stop = new AbortController();
-process.once('SIGINT', () => stop.abort());
-process.once('SIGTERM', () => stop.abort());
-process.exitCode = (await elector.run(stop.signal)) === 'stopped' ? 0 : 1;
+process.on('SIGINT', () => stop.abort());
+process.on('SIGTERM', () => stop.abort());
+const end = await elector.run(stop.signal);
+// An open port would otherwise keep a process alive that never leads again.
+process.exit(end === 'stopped' ? 0 : 1);

@@ -9,6 +9,7 @@
  * alone does not guarantee mutual exclusion: a process may stall between checking and writing. So await `term.whenCertain()` right before
  * each important write, and give the write a precondition (a resource version, or `term.token`) that fails if it arrives late.
  */
+import { nextTick } from 'node:process';
 import { inspect } from 'node:util';
 import { systemClock, type Clock } from '../runtime/clock.ts';
 import { messageOf } from '../runtime/errors.ts';
@@ -16,7 +17,9 @@ import type { Logger } from '../runtime/ports.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
 import { isTermEndError, createLiveTerm } from './live-term.ts';
 import { stepElection } from './machine.ts';
+import { requireOptionTypes, requireType, tolerance, typeOf, withMethods } from './option-types.ts';
 import {
+  electorOptionTypes,
   explicitDurations,
   processWarningLogger,
   keepAliveSleep,
@@ -82,7 +85,11 @@ export class Elector {
   #isDispatching = false;
   #isEnding = false;
   #hasFailed = false;
-  #end: ElectionEnd | null = null;
+  #hasReturned = false;
+  /** When the state machine last got an event. It dates an end without asking the clock, which may be what has failed. */
+  #lastStepMs = 0;
+  /** Why the candidacy has ended, and when by the monotonic clock. Null until then. */
+  #end: { readonly why: ElectionEnd; readonly atMs: number } | null = null;
   #term: { readonly controller: AbortController; readonly work: Promise<void> } | null = null;
   /** Wakes the callers that wait in `term.whenCertain()`. */
   #nextStep = Promise.withResolvers<undefined>();
@@ -90,24 +97,14 @@ export class Elector {
   #timer = new AbortController();
 
   /**
-   * @throws LockwardenError `UsageInvalid` if the durations do not fit together, or if the lock, its identity or a required callback is
-   * missing
+   * @throws LockwardenError `UsageInvalid` if an option is missing or has the wrong type, or if the durations do not fit together
    */
   constructor(options: ElectorOptions) {
+    requireOptionTypes(options, electorOptionTypes);
     const timing = { ...defaultElectionTiming, ...explicitDurations(options) };
     checkTiming(timing);
-    // JavaScript callers have no type checker.
-    requireValidArgument(
-      typeof options.onStartedLeading === 'function',
-      'onStartedLeading must be a function',
-    );
-    requireValidArgument(
-      typeof options.onStoppedLeading === 'function',
-      'onStoppedLeading must be a function',
-    );
-    requireValidArgument((options.lock as unknown) != null, 'the elector needs a lock');
     const { identity } = options.lock;
-    requireValidArgument((identity as string | undefined) !== undefined, 'the lock has no identity');
+    requireType('the identity of the lock', identity, typeOf('string'));
     requireValidArgument(identity !== '', 'the identity of the lock must not be empty');
     checkLeaseDurationSeconds(timing);
     this.#options = options;
@@ -117,7 +114,7 @@ export class Elector {
     this.name = options.name ?? options.lock.name;
     const risk = riskyTimingWarning(timing);
     if (risk !== null) this.#log.warn({ ...this.#logFields, risk }, 'election timing is risky');
-    for (const fields of findUnknownOptions(options))
+    for (const fields of findUnknownOptions(options, electorOptionTypes))
       this.#log.warn({ ...this.#logFields, ...fields }, 'unknown election option is ignored');
     this.#callSafely(() => this.#options.metrics?.leaderOff(this.name));
   }
@@ -144,8 +141,13 @@ export class Elector {
    * - The process holds the Lease, but has not renewed it for the lease duration plus `toleranceMs`.
    * - Another leader has taken over, and this process's leader work still runs after its own lease has expired. No tolerance applies,
    *   because two leaders are working.
+   * - The elector has ended without being stopped, so this process would never lead again. Its callbacks may take the lease duration plus
+   *   `toleranceMs` to finish.
+   *
+   * @throws LockwardenError `UsageInvalid` if `toleranceMs` is no number, or negative
    */
-  check(toleranceMs: number): Error | null {
+  check(toleranceMs = 0): Error | null {
+    requireType('toleranceMs', toleranceMs, tolerance);
     const now = this.#now();
     const leaseMs = this.#config.leaseDurationSeconds * 1000;
     const replacedMs = replacedTermAgeMs(this.#state, now);
@@ -155,20 +157,27 @@ export class Elector {
       );
     const heldMs = unrenewedMs(this.#config, this.#state, now);
     const limitMs = leaseMs + toleranceMs;
-    if (heldMs === null || heldMs <= limitMs) return null;
-    return new Error(
-      `the lease of the election \`${this.name}\` could not be renewed for ${Math.round(heldMs)} ms`,
-    );
+    if (heldMs !== null && heldMs > limitMs)
+      return new Error(
+        `the lease of the election \`${this.name}\` could not be renewed for ${Math.round(heldMs)} ms`,
+      );
+    const end = this.#end;
+    if (end === null || end.why === 'stopped') return null;
+    const isOver = this.#hasReturned || now.monotonicMs - end.atMs > limitMs;
+    return isOver
+      ? new Error(`the elector of \`${this.name}\` has ended (${end.why}), and no longer stands for election`)
+      : null;
   }
 
   /**
    * Takes part in the election until `signal` aborts, the lease is lost, or a callback throws. Resolves to which of the three happened,
    * after the leader's work has finished and the Lease has been released.
    *
-   * @throws LockwardenError `UsageInvalid` if this elector has run before
+   * @throws LockwardenError `UsageInvalid` if this elector has run before, or `signal` is no AbortSignal
    */
   async run(signal: AbortSignal): Promise<ElectionEnd> {
     requireValidArgument(!this.#isRunning, 'an elector runs once; make another to stand again');
+    requireType('the signal', signal, { ...withMethods('addEventListener'), description: 'an AbortSignal' });
     this.#isRunning = true;
     const onAbort = (): void => this.#stop('stopped');
     signal.addEventListener('abort', onAbort, { once: true });
@@ -178,8 +187,14 @@ export class Elector {
       else this.#dispatch({ type: 'started' });
       await this.#finished.promise;
       while (this.#callbacks.size > 0) await Promise.all(this.#callbacks);
-      return this.#end ?? 'stopped';
+      // Node prints a warning on the next tick, so a caller that exits at once would lose the reason.
+      if (this.#log === processWarningLogger) await new Promise((resolve) => nextTick(resolve));
+      return this.#end?.why ?? 'stopped';
+    } catch (error) {
+      this.#noteEnd('failed');
+      throw error;
     } finally {
+      this.#hasReturned = true;
       signal.removeEventListener('abort', onAbort);
       this.#callSafely(() => this.#options.lock.close());
     }
@@ -200,8 +215,14 @@ export class Elector {
     return certainLeftMs(this.#config, this.#state, this.#now());
   }
 
+  /** Notes why the candidacy ends, and returns the first reason that was given. */
+  #noteEnd(why: ElectionEnd): ElectionEnd {
+    this.#end ??= { why, atMs: this.#lastStepMs };
+    return this.#end.why;
+  }
+
   #stop(why: ElectionEnd): void {
-    this.#end ??= why;
+    this.#noteEnd(why);
     this.#dispatch({ type: 'stopped' });
   }
 
@@ -210,7 +231,9 @@ export class Elector {
     if (this.#hasFailed) return;
     try {
       const random = (this.#options.random ?? Math.random)();
-      this.#queue.push({ ...input, at: this.#now(), random });
+      const at = this.#now();
+      this.#lastStepMs = at.monotonicMs;
+      this.#queue.push({ ...input, at, random });
       if (this.#isDispatching) return;
       this.#isDispatching = true;
       for (let event = this.#queue.shift(); event !== undefined; event = this.#queue.shift()) {
@@ -238,6 +261,7 @@ export class Elector {
   #fail(error: unknown): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
+    this.#noteEnd('failed');
     this.#term?.controller.abort(new NotLeading(this.name, 'over'));
     this.#timer.abort();
     this.#request.abort();
@@ -344,10 +368,11 @@ export class Elector {
     this.#term = { controller, work };
   }
 
-  #endCandidacy(why: 'stopped' | 'lost'): void {
-    this.#end ??= why;
+  #endCandidacy(cause: 'stopped' | 'lost'): void {
+    const why = this.#noteEnd(cause);
     const term = this.#term;
-    this.#log.info({ ...this.#logFields, why: this.#end, led: term !== null }, 'candidacy ended');
+    if (why === 'lost') this.#log.warn({ ...this.#logFields }, 'elector lost its lease');
+    this.#log.info({ ...this.#logFields, why, led: term !== null }, 'candidacy ended');
     if (term !== null) {
       this.#callSafely(() => this.#options.metrics?.leaderOff(this.name));
       this.#recordEvent('stopped leading');

@@ -1,4 +1,5 @@
 /** A liveness check for leader election that can be registered before the elector exists, like client-go's HealthzAdaptor. */
+import { requireType, tolerance, withMethods } from './option-types.ts';
 
 /** An object with a liveness check, such as an Elector. The check returns an error if it is unhealthy, and otherwise null. */
 interface HealthCheckable {
@@ -15,12 +16,14 @@ export class ElectionHealth {
   #elector: HealthCheckable | null = null;
 
   /** @param toleranceMs how long after the expiry of its lease a leader that has not renewed still counts as healthy */
-  constructor(toleranceMs: number) {
+  constructor(toleranceMs = 0) {
+    requireType('toleranceMs', toleranceMs, tolerance);
     this.#toleranceMs = toleranceMs;
   }
 
   /** Attaches the elector whose health `check` reports. */
   watch(elector: HealthCheckable): void {
+    requireType('the elector', elector, withMethods('check'));
     this.#elector = elector;
   }
 

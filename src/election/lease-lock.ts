@@ -10,6 +10,17 @@ import { collectionPath, objectPath } from '../kube-client/paths.ts';
 import { leases } from '../kube-client/resources.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { asText, jsonValueAt, isObject, type JsonObject } from '../core/locks/json.ts';
+import {
+  anObject,
+  optional,
+  requireOptionTypes,
+  requireType,
+  typeOf,
+  withMethods,
+  type OptionType,
+  type OptionTypes,
+} from './option-types.ts';
+import { findUnknownOptions, processWarningLogger } from './options.ts';
 import { readPodDefaults } from './pod.ts';
 import {
   leaseRecordFromSpec,
@@ -80,12 +91,35 @@ export interface LeaseLockOptions {
  */
 export type LeaseLockInPod = Omit<LeaseLockOptions, 'namespace' | 'identity'> & Partial<LeaseLockOptions>;
 
+const apiType: OptionType = {
+  description: 'a KubeConfig, or an object with request()',
+  accepts: (value) => ['request', 'getCurrentCluster'].some((name) => withMethods(name).accepts(value)),
+};
+
+const lockOptionTypes: OptionTypes<LeaseLockOptions> = {
+  api: apiType,
+  name: typeOf('string'),
+  namespace: optional(typeOf('string')),
+  identity: optional(typeOf('string')),
+  labels: optional(anObject),
+  userAgent: optional(typeOf('string')),
+};
+
+function checkLockOptions(options: LeaseLockInPod): void {
+  requireOptionTypes(options, lockOptionTypes);
+  for (const [key, value] of Object.entries(options.labels ?? {}))
+    requireType(`the label ${key}`, value, typeOf('string'));
+  for (const fields of findUnknownOptions(options, lockOptionTypes))
+    processWarningLogger.warn(fields, 'unknown election option is ignored');
+}
+
 /**
  * Creates the lock through which an elector reads and writes its Lease.
  *
- * @throws LockwardenError `UsageInvalid` if the namespace, name or identity is missing
+ * @throws LockwardenError `UsageInvalid` if the namespace, name or identity is missing, or an option has the wrong type
  */
 export function leaseLock(options: LeaseLockInPod): ElectionLock {
+  checkLockOptions(options);
   const pod = readPodDefaults();
   const { api, name, labels = {}, userAgent = 'leader-election' } = options;
   const { namespace = pod.namespace ?? '', identity = pod.identity ?? '' } = options;
@@ -117,7 +151,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     name,
     read: async (patience) => {
       try {
-        // Without a resourceVersion, the API server reads the Lease from etcd. With `0` it would use its cache, which may be stale.
+        // Without a resourceVersion, the read is consistent: it shows every earlier write. With `0` it may be stale.
         return await send({ method: 'GET', path, ...patience });
       } catch (error) {
         if (statusOf(error) === 404) return null;
@@ -150,6 +184,7 @@ export function leaseClientOf(
   api: KubeConnectionConfig | LeaseClient,
   userAgent: string,
 ): { readonly client: LeaseClient; readonly close: () => void } {
+  requireType('api', api, apiType);
   if ('request' in api) return { client: api, close: () => undefined };
   const client = createKubeClient(api, { userAgent });
   return {

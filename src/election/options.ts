@@ -4,6 +4,7 @@ import type { Clock } from '../runtime/clock.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import { nearestName } from '../text/input/nearest.ts';
 import type { ElectionLock } from './lease-lock.ts';
+import { optional, typeOf, withMethods, type OptionTypes } from './option-types.ts';
 import type { LiveTerm } from './term.ts';
 import type { ElectionTiming } from './timing.ts';
 
@@ -83,35 +84,37 @@ export interface ElectorOptions extends Partial<ElectionTiming> {
   readonly random?: () => number;
 }
 
-export const electorOptionNames = Object.keys({
-  lock: true,
-  onStartedLeading: true,
-  onStoppedLeading: true,
-  onNewLeader: true,
-  onError: true,
-  leaseDurationMs: true,
-  renewDeadlineMs: true,
-  retryPeriodMs: true,
-  releaseOnStop: true,
-  name: true,
-  metrics: true,
-  recordEvent: true,
-  log: true,
-  clock: true,
-  sleep: true,
-  random: true,
-} satisfies Record<keyof ElectorOptions, true>);
+export const electorOptionTypes: OptionTypes<ElectorOptions> = {
+  onStartedLeading: typeOf('function'),
+  onStoppedLeading: typeOf('function'),
+  lock: { ...withMethods('read', 'create', 'replace', 'close'), description: 'the result of leaseLock()' },
+  onNewLeader: optional(typeOf('function')),
+  onError: optional(typeOf('function')),
+  leaseDurationMs: optional(typeOf('number')),
+  renewDeadlineMs: optional(typeOf('number')),
+  retryPeriodMs: optional(typeOf('number')),
+  releaseOnStop: optional(typeOf('boolean')),
+  name: optional(typeOf('string')),
+  metrics: optional(withMethods('leaderOn', 'leaderOff', 'slowpathExercised')),
+  recordEvent: optional(typeOf('function')),
+  log: optional(withMethods('info', 'warn', 'error')),
+  clock: optional(withMethods('monotonicMs', 'wallMs')),
+  sleep: optional(typeOf('function')),
+  random: optional(typeOf('function')),
+};
 
 /**
  * Finds unknown options, each with the name that was probably meant. JavaScript callers have no compiler to catch a misspelt option, whose
  * default would apply silently.
  */
 export function findUnknownOptions(
-  options: ElectorOptions,
+  options: object,
+  types: object,
 ): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
+  const known = Object.keys(types);
   return Object.keys(options)
-    .filter((option) => !electorOptionNames.includes(option))
-    .map((option) => ({ option, didYouMean: nearestName(option, electorOptionNames) ?? undefined }));
+    .filter((option) => !known.includes(option))
+    .map((option) => ({ option, didYouMean: nearestName(option, known) ?? undefined }));
 }
 
 /** The default logger, which emits warnings and errors as Node process warnings, and drops info messages. */

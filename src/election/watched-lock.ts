@@ -6,7 +6,7 @@ import { leaseRecordFromSpec, type LeaseObject } from './record.ts';
 /**
  * Wraps a lock so that its reads use the watched Lease where that is safe.
  * INVARIANT: the watch is used only if it shows a newer renewal by the same other holder as the previous read. That only makes the standby
- * wait longer, so every takeover still follows a read from etcd. If the watch hangs or lags, it shows no newer renewal, and the read goes
+ * wait longer, so every takeover still follows a consistent read. If the watch hangs or lags, it shows no newer renewal, and the read goes
  * to the API server.
  */
 export function withWatchedReads(lock: ElectionLock, watched: () => LeaseObject | null): ElectionLock {

@@ -10,7 +10,7 @@ import {
   type ElectorOptions,
   type LiveTerm,
 } from '../../../src/election/elector.ts';
-import { electorOptionNames } from '../../../src/election/options.ts';
+import { electorOptionTypes } from '../../../src/election/options.ts';
 import { read } from '../../project/style/tree.ts';
 import { RecordingLogger } from '../../support/kube-client/recorder.ts';
 import { ElectionClock, settle } from './support/election-clock.ts';
@@ -614,6 +614,6 @@ describe('the names of options', () => {
 
   it('are all in the README', () => {
     const table = read('packages/election/README.md').split('## Options of')[1] ?? '';
-    expect(electorOptionNames.filter((name) => !table.includes(`\`${name}`))).toEqual([]);
+    expect(Object.keys(electorOptionTypes).filter((name) => !table.includes(`\`${name}`))).toEqual([]);
   });
 });

@@ -108,12 +108,53 @@ describe('a leader that is replaced', () => {
     expect(health.check()?.message).toContain('was replaced, but its work has not stopped');
   });
 
-  it('stays healthy if its work stops', async () => {
+  it('is unhealthy once its work has stopped, until another elector is watched', async () => {
     const { health } = start({ onStartedLeading: ({ signal }) => clock.sleep(600_000, signal) });
     await settle();
     lock.lease.put(held('rival', 60));
-    await clock.pass(200_000, 1_000);
+    await clock.pass(3_000, 1_000);
+    expect(health.check()?.message).toContain('has ended (lost)');
+    health.watch(new Elector({ lock, onStartedLeading: stuck, onStoppedLeading: stuck }));
     expect(health.check()).toBeNull();
+  });
+});
+
+describe('an elector that ends without being stopped', () => {
+  const fail = (): never => {
+    throw new Error('broken');
+  };
+
+  it('is unhealthy after an outage', async () => {
+    const { health, ended } = start();
+    await settle();
+    lock.outcome = () => 'unsent';
+    await clock.pass(30_000, 1_000);
+    expect(await ended).toBe('lost');
+    expect(health.check()?.message).toBe(
+      'the elector of `foo` has ended (lost), and no longer stands for election',
+    );
+  });
+
+  it.each<[string, Partial<ElectorOptions>]>([
+    ['its work', { onStartedLeading: fail }],
+    ['its source of jitter', { random: fail }],
+    ['its log', { log: { info: fail, warn: fail, error: fail } }],
+  ])('is unhealthy if %s throws', async (_, options) => {
+    const { health, ended } = start(options);
+    await ended.catch(() => null);
+    expect(health.check()?.message).toContain('has ended (failed)');
+  });
+
+  it('is unhealthy after the lease and the tolerance if a callback hangs', async () => {
+    const { health } = start({
+      onStartedLeading: fail,
+      onStoppedLeading: () => new Promise(() => undefined),
+    });
+    await settle();
+    await clock.pass(80_000, 1_000);
+    expect(health.check()).toBeNull();
+    await clock.advance(1_000);
+    expect(health.check()?.message).toContain('has ended (failed)');
   });
 });
 

@@ -42,9 +42,6 @@ describe('TestLeaderElectionConfigValidation', () => {
     leaseDurationMs: 500,
     renewDeadlineMs: 600,
     retryPeriodMs: 700,
-    onStartedLeading: undefined,
-    onStoppedLeading: undefined,
-    lock: undefined,
   };
   it.each([
     [{}, 'the lease duration must be longer than the renew deadline'],
@@ -52,12 +49,6 @@ describe('TestLeaderElectionConfigValidation', () => {
     [{ leaseDurationMs: -5, renewDeadlineMs: -6, retryPeriodMs: -7 }, 'the lease duration must be positive'],
     [{ leaseDurationMs: 900, renewDeadlineMs: -6, retryPeriodMs: -7 }, 'the renew deadline must be positive'],
     [{ leaseDurationMs: 900, retryPeriodMs: 0 }, 'the retry period must be positive'],
-    [{ leaseDurationMs: 900, retryPeriodMs: 400 }, 'onStartedLeading must be a function'],
-    [{ leaseDurationMs: 900, retryPeriodMs: 400, onStartedLeading: nothing }, 'onStoppedLeading must be a'],
-    [
-      { leaseDurationMs: 900, retryPeriodMs: 400, onStartedLeading: nothing, onStoppedLeading: nothing },
-      'the elector needs a lock',
-    ],
   ])('is in the order of client-go: %j', (options, message) =>
     expect(rejection({ ...all, ...options })).toContain(message),
   );

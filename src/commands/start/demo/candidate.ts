@@ -60,7 +60,7 @@ export async function runCandidate(args: readonly string[]): Promise<number> {
     log: errorLog(report),
   });
   const stop = new AbortController();
-  process.once('SIGTERM', () => stop.abort());
+  process.on('SIGTERM', () => stop.abort());
   report('started');
   const end = await elector.run(stop.signal).finally(() => client.close());
   return end === 'stopped' ? 0 : 1;
