@@ -46,13 +46,13 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   ],
   [
     'unavailable',
-    /apiserver (?:is shutting down|not ready)|currently unable to handle the request|Service Unavailable|Bad Gateway/,
+    /apiserver (?:is shutting down|not ready)|currently unable to handle the request|Service Unavailable|Bad Gateway|API server failed \(status 50[23]/,
   ],
-  ['throttled', /too many requests/i],
+  ['throttled', /too many requests|asks for fewer requests/i],
   ['certificate', /x509: |tls: (?:failed to verify|bad certificate|expired certificate|unknown certificate)/],
   [
     'certificate',
-    /PKIX path|CERTIFICATE_VERIFY_FAILED|certificate verify failed|invalid peer certificate|SSLPeerUnverified/,
+    /PKIX path|CERTIFICATE_VERIFY_FAILED|certificate verify failed|invalid peer certificate|SSLPeerUnverified|server’s certificate (?:has|is) /,
   ],
   ['noNamespace', /namespaces \\{0,7}"{1,2}[^"\\]{1,63}\\{0,7}"{1,2} not found/],
   [
@@ -74,8 +74,9 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   ['invalid', /^(?!.*(?:release|update) l(?:ock|ease)).*resource name may not be empty/i],
   ['admission', /exceeded quota/],
   ['other', /is forbidden: (?!User)/],
-  ['unauthorized', /\bUnauthorized\b|provide credentials/],
+  ['unauthorized', /\bUnauthorized\b|provide credentials|not accept the credentials/],
   ['forbidden', /is forbidden: User|\bForbidden\b|no permission to lease|ERROR: Permission denied/i],
+  ['forbidden', /` may not \w+ /],
   [
     'noLock',
     new RegExp(
@@ -88,12 +89,13 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   ],
   // Failures of DNS or a proxy must match before "connection refused": the request never reached the API server's address.
   ['noAnswer', /\blookup \S{1,253} on |proxyconnect/],
-  ['refused', /connection refused|ECONNREFUSED|actively refused/i],
+  ['refused', /connection refused|ECONNREFUSED|actively refused|nothing listens there/i],
   [
     'noAnswer',
     /deadline (?:exceeded|has elapsed)|time(?:d ?)?out(?!=|Seconds)|time allotted|connection (?:reset|lost|closed)/i,
   ],
   ['noAnswer', /\bEOF\b|GOAWAY|broken pipe|closed network connection|request canceled/],
+  ['noAnswer', /API server did not answer|` cannot be reached/],
   // As Patroni and Python's HTTP client log them.
   [
     'noAnswer',

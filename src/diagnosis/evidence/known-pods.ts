@@ -13,7 +13,7 @@ import {
   type LockLoss,
   type HolderPodFinder,
 } from './evidence.ts';
-import { isLockNameIncomplete } from './lock-names.ts';
+import { isLockNameIncomplete, nameOf } from './lock-names.ts';
 import { guessHolderPod } from './pod-facts.ts';
 
 /** A loss, an acquisition or a fact, as far as it names a pod. */
@@ -118,8 +118,4 @@ function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Menti
 /** Whether the item comes from a log file. For a log that was read from the cluster, `process` equals `pod`. */
 function isFromFile({ pod, process = null }: Mention): boolean {
   return process !== null && process !== pod;
-}
-
-function nameOf(pod: string): string {
-  return pod.slice(pod.indexOf('/') + 1);
 }

@@ -46,12 +46,12 @@ export function withLocksCompleted(evidence: DiagnosisEvidence): DiagnosisEviden
       mentions.filter(({ lock }) => !isLockNameIncomplete(lock)).map((each) => [keyOf(each), each]),
     ).values(),
   ];
-  const byName = Map.groupBy(fullyNamed, ({ lock }) => lastPart(lock));
-  const byPod = Map.groupBy(fullyNamed, ({ pod }) => lastPart(pod ?? ''));
+  const byName = Map.groupBy(fullyNamed, ({ lock }) => nameOf(lock));
+  const byPod = Map.groupBy(fullyNamed, ({ pod }) => nameOf(pod ?? ''));
   const completed = new Map<string, Mention>();
   const complete = ({ lock, pod }: Mention): Mention => {
-    const name = lastPart(lock);
-    const ofPod = pod === null || pod === '' ? [] : byPod.get(lastPart(pod));
+    const name = nameOf(lock);
+    const ofPod = pod === null || pod === '' ? [] : byPod.get(nameOf(pod));
     const known = (name === missing ? ofPod : byName.get(name)) ?? [];
     return completeMention({ lock, pod }, known);
   };
@@ -87,6 +87,7 @@ function keyOf({ lock, pod }: Mention): string {
   return `${lock} ${pod ?? ''}`;
 }
 
-function lastPart(name: string): string {
+/** The name in `KIND/NAMESPACE/NAME` or `NAMESPACE/NAME`. */
+export function nameOf(name: string): string {
   return name.slice(name.lastIndexOf('/') + 1);
 }

@@ -13,7 +13,7 @@ type Meanwhile = DiagnosisFactOfKind<'meanwhile'>;
 /** One measurement of the API server's latency, and of how many leaders were late at that time. */
 export interface LatencySample {
   readonly atMs: number;
-  /** How long a read from etcd took. */
+  /** How long a consistent read took. From Kubernetes 1.38 on, that includes the wait for a watch cache that lags. */
   readonly answerMs: number;
   /** Counts of the cluster's leaders. `latePods` names the first few late ones. */
   readonly onTime: number;

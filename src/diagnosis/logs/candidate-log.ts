@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { csvCellsOf } from '../../text/input/csv.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import type { DiagnosisEvidence } from '../evidence/evidence.ts';
-import { matchingEntries, isMessageField, logLevelPattern, type LogEntry } from './entries.ts';
+import { matchingEntries, messageKey, logLevelPattern, type LogEntry } from './entries.ts';
 import { toOneZone, timestampOfLogLine, type LogLineTimestamp } from './line-time.ts';
 import { addProcessEvidence, type DatedRemark } from './process-log.ts';
 import {
@@ -214,6 +214,6 @@ function columnsOf(header: string): { names: readonly string[]; separator: strin
     names: csvCellsOf(header.slice(0, lineMax), separator),
     separator,
   }));
-  const isMessage = (name: string): boolean => isMessageField(name.split('.').at(-1) ?? '');
+  const isMessage = (name: string): boolean => messageKey.test(name.split('.').at(-1) ?? '');
   return tables.find(({ names }) => names.length > 1 && names.some(isMessage)) ?? null;
 }

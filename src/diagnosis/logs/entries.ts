@@ -50,20 +50,16 @@ export function matchingEntries(line: string, wanted: RegExp, nowMs: number): re
   });
 }
 
-const messageKey = /^@?(?:msg|message|log|line|textPayload|content|body|LogMessage|LogEntry)$/i;
+export const messageKey = /^@?(?:msg|message|log|line|textPayload|content|body|LogMessage|LogEntry)$/i;
 const timeKey =
   /^(?:@?t|ts|@?time(?:stamp)?|date(?:time)?|asctime|_time|TimeGenerated.*|__REALTIME_TIMESTAMP)$/i;
 /** The keys that describe source code. They are ignored, because names of functions and files may look like an election message. */
 const codeKey = /^(?:stacktrace|caller|source|errorVerbose)$/;
 
-export function isMessageField(key: string): boolean {
-  return messageKey.test(key);
-}
-
 function textOf(record: JsonObject): string {
   const fields = Object.entries(record).filter(([key]) => !timeKey.test(key) && !codeKey.test(key));
   const { messages = [], others = [] } = Object.groupBy(fields, ([key]) =>
-    isMessageField(key) ? 'messages' : 'others',
+    messageKey.test(key) ? 'messages' : 'others',
   );
   const parts = [
     ...messages.map(([, value]) => (typeof value === 'string' ? value.trimEnd() : JSON.stringify(value))),

@@ -9,7 +9,6 @@ import {
   newLoss,
   evidenceLengthMax,
   type DiagnosisEvidence,
-  type DiagnosisFactOfKind,
   type LockLoss,
 } from '../evidence/evidence.ts';
 import { isPermanentError } from '../evidence/failure.ts';
@@ -32,7 +31,6 @@ interface LoggingProcess extends TimePeriod {
   readonly isGiven: boolean;
 }
 
-type Failure = DiagnosisFactOfKind<'failed'>;
 type KnownProcess = LoggingProcess & { readonly client: string | undefined };
 
 /** Adds the acquisitions, losses and failed requests that one process has logged. `remarks` must be in time order. */
@@ -400,17 +398,8 @@ class Candidacy {
       const isGet = step === 'readFailed' || (step === 'failed' && /\b(?:Get "?|GET at: )http/.test(message));
       const isRead = (isGet && !message.includes('rate limiter')) || step === 'gaveUp';
       const how = { isHolder, isRead, isAfterRead: step === 'writeFailed', isAudited: false };
-      const failure: Failure = {
-        kind: 'failed',
-        atMs,
-        lock: this.#lock,
-        pod,
-        process,
-        ...how,
-        error: error ?? 'other',
-        message,
-      };
-      this.#evidence.facts.push(failure);
+      const request = { atMs, lock: this.#lock, pod, process, ...how };
+      this.#evidence.facts.push({ kind: 'failed', ...request, error: error ?? 'other', message });
     }
   }
 

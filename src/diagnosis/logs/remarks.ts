@@ -1,6 +1,7 @@
 /** Parses a remark: what one log entry says about an election, its lock and its error. Pure. */
 import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from '../../core/lock.ts';
+import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
 import { classifyRequestError, shortenedError, type LockRequestErrorKind } from '../evidence/failure.ts';
 import { unknownLockName, type PartialLockName } from '../evidence/lock-names.ts';
 import { findTimestampInText } from './line-time.ts';
@@ -43,10 +44,7 @@ const wordings = [false, true].flatMap((isVague) =>
     }),
   ),
 );
-const subjects = faultWordings.map(([subject, pattern]) => ({
-  subject,
-  pattern: anyOf([pattern]),
-}));
+const subjects = faultWordings.map(([subject, pattern]) => ({ subject, pattern: anyOf([pattern]) }));
 
 /** Matches every line that may be about an election or a fault of the control plane. Others can be skipped without parsing. */
 export const relevantLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
@@ -61,10 +59,11 @@ const failingSteps: readonly RemarkKind[] = [
   'failed',
 ];
 
-/** Parses the text of a log entry. Null if it says nothing about an election. */
+/** Parses the text of a log entry. Null if it says nothing about an election, or is about that of lockwarden's replicas. */
 export function parseRemark(text: string): Remark | null {
   const wording = wordings.find(({ pattern }) => pattern.test(text));
-  if (wording === undefined) return null;
+  const lock = lockIn(text);
+  if (wording === undefined || lock.name === ownElectionLeaseName) return null;
   const { isVague, client, pattern } = wording;
   const said = text.slice(text.search(pattern));
   // "context canceled" marks a shutdown. A leader that is told to stop during a request otherwise logs the same as one whose renewal
@@ -78,7 +77,7 @@ export function parseRemark(text: string): Remark | null {
     step,
     client,
     isVague,
-    lock: lockIn(text),
+    lock,
     error,
     message: error === null ? '' : errorMessageIn(text, isVague ? text : said),
     identity: /leaderelection:(\S{1,253}) successfully/.exec(text)?.[1] ?? null,
@@ -125,11 +124,12 @@ export function withLaterError(remark: Remark, line: string): Remark | null {
   return { ...remark, error, lock, message: errorMessageIn(line, line.slice(at)) };
 }
 
+const quotedError =
+  /(?:\b(?:err(?:or)?|reason)"?=|"(?:err(?:or)?|message|reason)": ?)"(?!<nil>)((?:[^"\\]|\\.)*)/;
+
 /** The value of `err="…"` or `"error": "…"`, or else the text after the library's own message. */
 export function errorMessageIn(text: string, said: string): string {
-  const quoted = /(?:\b(?:err|error)"?=|"(?:err|error|message)": ?)"(?!<nil>)((?:[^"\\]|\\.)*)/.exec(
-    text,
-  )?.[1];
+  const quoted = quotedError.exec(text)?.[1];
   // A logger that wraps klog, as in Argo Rollouts, adds `error="<nil>"` to a message that already has the real error.
   const [message = ''] = said.split(/\t|"? err(?:or)?="<nil>"/);
   const afterWords = message.includes(': ') ? message.slice(message.indexOf(': ') + 2) : message;

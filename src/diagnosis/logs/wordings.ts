@@ -189,12 +189,22 @@ export const libraryWordings: readonly LibraryWording[] = [
     says: { lastWords: /\bleader_election\.go:\d{1,4}\] .?stopped leading/ },
   },
   {
+    name: 'lockwarden’s elector',
+    says: {
+      standing: /standing for election/,
+      failed: /lease request failed/,
+      gaveUp: /elector lost its lease/,
+      stopping: /candidacy ended/,
+    },
+  },
+  {
     name: 'any program',
     isVague: true,
     says: {
       stopping:
         /\bSIGTERM\b|(?:received|caught|got) (?:a )?(?:shutdown |termination )?signal|signal received|requested to terminate|shutting down workers/,
-      acquired: /\b(?:became|i am) the (?:new )?leader|\bstarted leading/,
+      acquired:
+        /\b(?:became|i am) the (?:new )?leader|\bstarted leading|(?<![\w-] )\bbecame leader(?![\w ,])/,
       following: /new leader elected/,
       lastWords:
         /stopped leading|\blost (?:the )?(?:leadership|lease\b|leader (?:lease|lock|election|status))|\b(?:leader|leadership|lease) lost|no longer (?:the )?leader/,

@@ -315,6 +315,7 @@ export const durationOptions: Readonly<Record<string, string>> = {
   fabric8: `${inJava} in fabric8’s LeaderElectionConfig`,
   'the Java Operator SDK': `${inJava} in fabric8’s LeaderElectionConfig`,
   'the Java client': `${inJava} in the Java client’s LeaderElectionConfig`,
+  'lockwarden’s elector': 'leaseDurationMs, renewDeadlineMs and retryPeriodMs in @lockwarden/election',
   Camel: 'leaseDurationMillis, renewDeadlineMillis and retryPeriodMillis in Camel',
 };
 

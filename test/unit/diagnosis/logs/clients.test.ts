@@ -90,6 +90,15 @@ const logs: Readonly<Record<string, readonly [lock: string, cause: string, ...li
     'Forbidden',
     `ERROR could not get the Lease from Kubernetes: ApiError: ${denied}`,
   ],
+  'lockwarden’s elector': [
+    'lease/team/orders',
+    'ControlPlaneUnavailable',
+    '{"level":30,"lock":"team/orders","identity":"a","msg":"standing for election"}',
+    '{"level":30,"lock":"team/orders","identity":"a","fence":0,"msg":"became leader"}',
+    '{"level":40,"lock":"team/orders","identity":"a","reason":"the API server at `https://10.96.0.1` cannot be reached: nothing listens there","msg":"lease request failed"}',
+    '{"level":40,"lock":"team/orders","identity":"a","msg":"elector lost its lease"}',
+    '{"level":30,"lock":"team/orders","identity":"a","why":"lost","led":true,"msg":"candidacy ended"}',
+  ],
   'any program': [
     '?/?/?',
     'Unknown',
