@@ -47,7 +47,7 @@ import { holdersInNamespace, listLeasesElsewhere } from './locks-elsewhere.ts';
 import { NamespaceReader } from './namespaces.ts';
 import { PodLogSearch } from './pod-logs.ts';
 import { readWorkloadOfPod } from './workloads.ts';
-import { dropOtherClusters } from './other-clusters.ts';
+import { dropUntiedLogs } from './log-ties.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
@@ -136,7 +136,7 @@ export class ClusterEvidenceReader {
     await this.#findPods(this.#earlierHolders());
     await this.#readFormerHolders();
     await this.#searchLogs();
-    dropOtherClusters(this.#evidence);
+    this.caveats.push(...(await dropUntiedLogs(this.#evidence, this)));
     this.#includeMentioned();
     this.#notePresentPods();
     await this.#warnIfForbidden('whether nodes report is not known', this.#readNodes());

@@ -177,7 +177,9 @@ export class PodLogSearch {
     const query = { ...flags, timestamps: 'true', container, previous: String(isPrevious) };
     const chunks = await openPodLog(this.#question.client, place, { query, timeoutMs: logTimeoutMs, signal });
     const origin = { file: null, pod: pod.key, container, nowMs, isLive: runsSinceMs !== null };
-    return readLogAsEvidence(evidence, chunks, origin);
+    // A cluster has one installation, so the records of any other lockwarden are about the locks of a virtual cluster.
+    const isForeign = this.#replicas.size > 0 && !this.#replicas.has(pod.key);
+    return readLogAsEvidence(evidence, chunks, origin, isForeign ? () => undefined : undefined);
   }
 
   #noteSource({ pod, run }: LogRequest, { lines, election, own, signs }: LogStatistics): void {

@@ -9,6 +9,7 @@ import { findElectionFlag } from '../../../../src/diagnosis/candidates/election-
 import { leaseObject, timeAt } from '../../diagnosis/objects.ts';
 import { orders, t0 } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
+import { rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 
 let cluster: Cluster;
@@ -141,6 +142,19 @@ it('reads the flags, logs and crashes of a sidecar, but not of another init cont
 });
 
 const noLocks = { losers: [], holders: [], lockNamespaces: [], unclearNamespaces: [] };
+
+it('counts the records of this cluster’s replicas, and not those of a lockwarden in a virtual cluster', async () => {
+  const evidence = emptyEvidence();
+  const question = { client: cluster.server.client, namespace: null, sinceAgoMs: 86_400_000 };
+  const search = new PodLogSearch(question, evidence);
+  const known = { losers: [], holders: [], lockNamespaces: [], unclearNamespaces: [] };
+  logs.set('guest', [`${timeAt(-9)} ${rejectionLine('11:59:51')}`]);
+  await search.readReplicas([sketchPod(pod('lockwarden-system', 'own'))], t0);
+  await search.search(likelyCandidatesFirst([sketchPod(pod('tenant', 'guest'))], known), t0);
+  expect(evidence).toEqual(emptyEvidence());
+  await search.readReplicas([sketchPod(pod('lockwarden-system', 'guest'))], t0);
+  expect(evidence).not.toEqual(emptyEvidence());
+});
 
 it('stops when its time is up, and keeps what it has read', async () => {
   logs.set('stock', forbidden).set('endless', null);

@@ -1,4 +1,4 @@
-/** Old locks, replaced pods and the elections of other clusters are no outages. */
+/** Old locks and replaced pods are no outages. */
 import { expect, it } from 'vitest';
 import { isHeir } from '../../../../src/diagnosis/candidates/heirs.ts';
 import {
@@ -9,7 +9,6 @@ import {
   type LockLoss,
 } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/diagnosis/incidents/incident.ts';
-import { dropOtherClusters } from '../../../../src/commands/diagnose/other-clusters.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
 
 const lock = 'lease/team/app';
@@ -121,15 +120,3 @@ function claimed(holder: string, winner: string): DiagnosisEvidence {
 it('a pod that goes on under the identity of its predecessor is no incident', () => {
   expect(diagnoseLockLosses(claimed('db-0', 'team/db-0')).incidents).toEqual([]);
 });
-
-it.each([
-  ['db-0_07e4c0d1-d4a9-4433-9e15-5e82215ab04b', [1, 0]],
-  ['db-0', [2, 1]],
-])(
-  'what another namespace logs against the holder %s leaves these acquisitions and facts: %j',
-  (holder, expected) => {
-    const evidence = claimed(holder, 'tenant/cluster-0');
-    dropOtherClusters(evidence);
-    expect([evidence.acquisitions.length, evidence.facts.length]).toEqual(expected);
-  },
-);
