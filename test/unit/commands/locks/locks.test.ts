@@ -11,7 +11,7 @@ import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { patience } from '../../../support/patience.ts';
-import { lease, orders } from '../../../support/inspect/leases.ts';
+import { t0, lease, orders } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { resultOf, testIo, type Result, type Surroundings } from '../../../support/commands/io.ts';
 import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
@@ -138,6 +138,9 @@ describe('lockwarden locks', () => {
     cluster.lists.set('/api/v1/pods', [pod(deployed, 'apps')]);
     expect((await run()).text).toContain(` apps/${deployed} `);
     cluster.lists.set('/api/v1/pods', []);
+    // The lease is live, so its holder may run in another cluster.
+    expect((await run()).text).toContain(` ${deployed} (?) `);
+    cluster.time.nowMs = () => t0 + 3_600_000;
     expect((await run()).text).toContain(` ${deployed} (gone) `);
     cluster.forbidden.add('/api/v1/pods');
     const { text, errors } = await run();

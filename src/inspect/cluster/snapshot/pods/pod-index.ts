@@ -149,8 +149,9 @@ export class PodIndex {
     const name = [...guesses, identity].find(isOfDeployment);
     if (name === undefined) return null;
     const home = this.#homeOf(identity, namespace);
-    // Some programs use a lock outside their own namespace, so only a list of all namespaces proves that the pod is gone.
-    const state = this.namespaces === null ? 'gone' : 'unknown';
+    // Some programs use a lock outside their own namespace, so only a list of all namespaces proves that the pod is gone. Even
+    // that proves nothing while the lease is live, because the holder may renew from another cluster.
+    const state = this.namespaces === null && !isLive ? 'gone' : 'unknown';
     return home === null ? null : { namespace: home, name, told: 'identity', state };
   }
 
