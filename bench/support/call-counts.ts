@@ -1,8 +1,8 @@
 /** Reads from the metrics how often each webhook was called, to verify that a benchmark measured what it should. */
 import { theftWebhookName } from '../../src/webhook/registration/webhook-configuration.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
-import { sumOf, type ServeProcess } from '../../test/integration/support/serve-process.ts';
-import { textOf } from '../../test/support/kube-client/cluster.ts';
+import type { ServeProcess } from '../../test/integration/support/serve-process.ts';
+import { readAdmissionMetrics } from '../../test/support/api-server-metrics.ts';
 import { conditionalEntryName, leasesEntryName, peerEntryName } from './registration.ts';
 
 export interface CallCounts {
@@ -22,12 +22,9 @@ const ownEntries = [leasesEntryName, 'records.lockwarden.dev'];
 
 /** The totals for updates since the processes started. */
 export async function callCounts(kubeconfig: string, lockwarden: ServeProcess): Promise<CallCounts> {
-  const text = await textOf(loadKubeconfig({ file: kubeconfig }), '/metrics');
+  const sumOf = await readAdmissionMetrics(loadKubeconfig({ file: kubeconfig }));
   const sum = (metric: string, names: readonly string[], labels = {}): number =>
-    names.reduce(
-      (total, name) => total + (sumOf(text, `apiserver_admission_${metric}`, { name, ...labels }) ?? 0),
-      0,
-    );
+    names.reduce((total, name) => total + sumOf(`apiserver_admission_${metric}`, { name, ...labels }), 0);
   const updates = { operation: 'UPDATE' };
   const decided = async (outcome: string): Promise<number> =>
     (await lockwarden.metric('lockwarden_admission_decisions_total', { outcome })) ?? 0;
@@ -43,9 +40,8 @@ export async function callCounts(kubeconfig: string, lockwarden: ServeProcess): 
 
 /** The totals of what shows that a webhook did not decide in time. */
 export async function lateAnswers(kubeconfig: string): Promise<Readonly<Record<string, number>>> {
-  const text = await textOf(loadKubeconfig({ file: kubeconfig }), '/metrics');
-  const sum = (metric: string, labels = {}): number =>
-    sumOf(text, `apiserver_admission_webhook_${metric}`, labels) ?? 0;
+  const sumOf = await readAdmissionMetrics(loadKubeconfig({ file: kubeconfig }));
+  const sum = (metric: string, labels = {}): number => sumOf(`apiserver_admission_webhook_${metric}`, labels);
   const durations = 'admission_duration_seconds';
   return {
     // LIMIT: the last bucket below the 800 ms after which lockwarden decides without the holder's pod.
@@ -56,8 +52,8 @@ export async function lateAnswers(kubeconfig: string): Promise<Readonly<Record<s
 
 /** The seconds that the API server has spent on the match conditions of each of lockwarden's webhooks for Leases. It times only the writes that they exclude. */
 export async function conditionSeconds(kubeconfig: string): Promise<readonly number[]> {
-  const text = await textOf(loadKubeconfig({ file: kubeconfig }), '/metrics');
-  return [leasesEntryName, theftWebhookName].map(
-    (name) => sumOf(text, 'apiserver_admission_match_condition_evaluation_seconds_sum', { name }) ?? 0,
+  const sumOf = await readAdmissionMetrics(loadKubeconfig({ file: kubeconfig }));
+  return [leasesEntryName, theftWebhookName].map((name) =>
+    sumOf('apiserver_admission_match_condition_evaluation_seconds_sum', { name }),
   );
 }

@@ -1,6 +1,5 @@
 /** The canary detects and reports faults between a real API server and lockwarden, which repairs them if it can. */
 import { networkInterfaces } from 'node:os';
-import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -11,6 +10,8 @@ import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts, loopbackAddress } from '../../src/sandbox/free-port.ts';
 import { CanaryLeaseClient } from '../../src/webhook/canary/canary-lease.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { readAdmissionMetrics } from '../support/api-server-metrics.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../support/kube-client/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
@@ -210,11 +211,8 @@ function decisionsCounted(page: string): string[] {
 }
 
 async function rejectionsCounted(): Promise<number> {
-  const { chunks } = await client.stream({ method: 'GET', path: '/metrics', accept: 'text/plain' });
-  const lines = (await text(chunks)).split('\n');
-  return lines
-    .filter((line) => line.startsWith('apiserver_admission_webhook_rejection_count{'))
-    .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
+  const sumOf = await readAdmissionMetrics(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  return sumOf('apiserver_admission_webhook_rejection_count');
 }
 
 describe('the canary', () => {

@@ -16,6 +16,7 @@ import {
   withSpec,
   type Plural,
 } from '../support/kube-client/cluster.ts';
+import { readAdmissionMetrics } from '../support/api-server-metrics.ts';
 import {
   startCountingWebhook,
   type Call,
@@ -554,13 +555,11 @@ describe('changes of holder, timing or stamps are sent', () => {
   }
 });
 
-/** The metric's lines for lockwarden's entries: none means that no expression has failed since the API server started. */
-async function failures(): Promise<readonly string[]> {
-  const metrics = await textOf(config, '/metrics');
-  return metrics
-    .split('\n')
-    .filter((line) => line.startsWith('apiserver_admission_match_condition_evaluation_errors_total'))
-    .filter((line) => /[".](?:leases|records)\.lockwarden\.dev"/u.test(line));
+/** How often an expression has failed since the API server started, apart from that of the webhook that fails on purpose. */
+async function failures(): Promise<number> {
+  const sumOf = await readAdmissionMetrics(config);
+  const metric = 'apiserver_admission_match_condition_evaluation_errors_total';
+  return sumOf(metric) - sumOf(metric, { name: 'failing.lockwarden.dev' });
 }
 
 describe.each([58, 65])('locks with %i field managers', (managerCount) => {
@@ -595,7 +594,7 @@ describe.each([58, 65])('locks with %i field managers', (managerCount) => {
     });
     expect(stampsOf(await ns.get('leases', handled)).length).toBeGreaterThan(managerCount);
     expect(calls).toEqual([]);
-    expect(await failures()).toEqual([]);
+    expect(await failures()).toBe(0);
   });
 });
 
@@ -645,7 +644,7 @@ describe('no expression ever fails', () => {
       expect(await entriesCalledBy(renew)).toEqual(['fail-untracked']);
       expect(await entriesCalledBy(() => ns.put('configmaps', lock, moveYear))).toEqual(['fail-untracked']);
     }
-    expect(await failures()).toEqual([]);
+    expect(await failures()).toBe(0);
   });
 
   const texts = fc.oneof(
@@ -775,7 +774,7 @@ describe('no expression ever fails', () => {
         { numRuns: 60, endOnFailure: true },
       );
       expect(accepted).toBeGreaterThan(100);
-      expect(await failures()).toEqual([]);
+      expect(await failures()).toBe(0);
     });
   }
 

@@ -15,11 +15,12 @@ import { read } from '../project/style/tree.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
+import { metricSumIn } from '../support/api-server-metrics.ts';
 import { textOf } from '../support/kube-client/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { getObject, mergePatch } from './support/requests.ts';
-import { sumOf, untilCalled } from './support/serve-process.ts';
+import { untilCalled } from './support/serve-process.ts';
 
 const install = objectsIn(read('manifests/install.yaml'));
 const patience = { timeout: 60_000, interval: 100 };
@@ -97,7 +98,7 @@ function holdSeat(): void {
 async function saturate(free: number): Promise<void> {
   const level = async (metric: string): Promise<number> => {
     const metrics = await textOf(loadKubeconfig({ file: controlPlane.kubeconfig }), '/metrics');
-    return sumOf(metrics, `apiserver_flowcontrol_${metric}`, { priority_level: 'workload-low' }) ?? 0;
+    return metricSumIn(metrics)(`apiserver_flowcontrol_${metric}`, { priority_level: 'workload-low' });
   };
   const wanted = (await level('current_limit_seats')) - free;
   while (seats.length < wanted) holdSeat();

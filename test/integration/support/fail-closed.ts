@@ -9,7 +9,7 @@ import { objectsIn } from '../../../tools/render.ts';
 import { read, root } from '../../project/style/tree.ts';
 import { createTestNamespace } from '../../support/identities.ts';
 import type { BuiltRelease } from '../../support/releases.ts';
-import { textOf } from '../../support/kube-client/cluster.ts';
+import { readAdmissionMetrics } from '../../support/api-server-metrics.ts';
 import { ClusterAuthority } from './authority.ts';
 import { startCluster, type Cluster } from './cluster.ts';
 import { LiveLocks } from './live-locks.ts';
@@ -17,7 +17,7 @@ import { Load, type LoadOptions } from './load.ts';
 import { Applier, kubeconfigOfServiceAccount } from './manifests.ts';
 import { ReplicaSet, type Replica, type ReplicaSetOptions } from './replica-set.ts';
 import { createPolicy } from './requests.ts';
-import { ownProgram, sumOf, untilCalled } from './serve-process.ts';
+import { ownProgram, untilCalled } from './serve-process.ts';
 
 const closedWebhook = 'fail.leases.lockwarden.dev';
 /** Appears in every rejection, as long as a replica knows the policy. */
@@ -35,11 +35,11 @@ export const thisCheckout: BuiltRelease = {
 
 /** The calls to the webhook that fails closed, and how many of them failed, as the API server counts them. */
 export async function countCalls(kubeconfig: string): Promise<{ calls: number; failed: number }> {
-  const metrics = await textOf(loadKubeconfig({ file: kubeconfig }), '/metrics');
+  const sumOf = await readAdmissionMetrics(loadKubeconfig({ file: kubeconfig }));
   const failure = { name: closedWebhook, error_type: 'calling_webhook_error' };
   return {
-    calls: sumOf(metrics, 'apiserver_admission_webhook_request_total', { name: closedWebhook }) ?? 0,
-    failed: sumOf(metrics, 'apiserver_admission_webhook_rejection_count', failure) ?? 0,
+    calls: sumOf('apiserver_admission_webhook_request_total', { name: closedWebhook }),
+    failed: sumOf('apiserver_admission_webhook_rejection_count', failure),
   };
 }
 

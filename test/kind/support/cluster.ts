@@ -6,7 +6,7 @@ import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { run } from '../../../tools/kind/engine.ts';
 import { readState, type ClusterState } from '../../../tools/kind/state.ts';
-import { sumOf } from '../../integration/support/serve-process.ts';
+import { readAdmissionMetrics } from '../../support/api-server-metrics.ts';
 import { textOf } from '../../support/kube-client/cluster.ts';
 
 export const ownNamespace = 'lockwarden-system';
@@ -52,10 +52,8 @@ export class KindCluster {
 
   /** As the API server has counted them. Unlike the log, this has no rate limit. */
   async rejectedLeaseWrites(): Promise<number> {
-    const metrics = await this.#text('/metrics');
-    const countOf = (name: string): number =>
-      sumOf(metrics, 'apiserver_admission_webhook_rejection_count', { name }) ?? 0;
-    return countOf('leases.lockwarden.dev');
+    const sumOf = await readAdmissionMetrics(loadKubeconfig({ file: this.state.kubeconfig }));
+    return sumOf('apiserver_admission_webhook_rejection_count', { name: 'leases.lockwarden.dev' });
   }
 
   #text(path: string): Promise<string> {
