@@ -23,7 +23,7 @@ const pagesMax = 10_000;
 /** LIMIT: the API server's own timeout for requests other than watches. */
 const listTimeoutMs = 60_000;
 
-/** Reads a collection's current resource version. It comes from etcd, not from a watch cache that may lag. */
+/** Reads a collection's current resource version. The read is consistent, so the version is never stale. */
 export async function readCurrentVersion<T>(
   client: KubeClient,
   resource: WatchedResource<T>,

@@ -1,4 +1,5 @@
 /** Installs the command in each way with the real npm, and updates from a registry in which the name `lockwarden` is somebody else's. */
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -85,6 +86,8 @@ afterAll(async () => {
 const noScripts = 'export npm_config_ignore_scripts=true\n';
 const linking = commandsOf('README.md', /npm install/);
 const fromFile = commandsOf('docs/reference/installation.md', /FILE\.tgz/);
+// npm 12 blocks install scripts by default.
+const runsInstallScripts = Number.parseInt(execFileSync('npm', ['--version'], { encoding: 'utf8' })) < 12;
 const copying = 'npm install --global ./FILE.tgz\n';
 
 it.each([
@@ -92,7 +95,7 @@ it.each([
   ['as in the README, without scripts', noScripts + linking, 'ours'],
   ['from a file, as in the manual', fromFile, 'ours'],
   ['from a file, as in the manual, without scripts', noScripts + fromFile, 'ours'],
-  ['as a copy, twice', copying + copying, 'ours'],
+  ['as a copy, twice', copying + copying, runsInstallScripts ? 'ours' : 'theirs'],
   // This control shows that the registry can replace the command.
   ['as a copy, without scripts', noScripts + copying, 'theirs'],
 ])('`npm update --global` after an installation %s', { timeout }, async (_, commands, answer) => {

@@ -2,7 +2,7 @@
  * Measures for how long a late holder has certainly not renewed. Times are on the monotonic clock. Pure.
  *
  * A missing watch event alone means nothing: the replica may have been paused, the watch may lag, or etcd may have stalled, so that the
- * renewal hangs. So the lock is read from etcd again and again, and time counts only within a *chain*: an unbroken series of prompt answers
+ * renewal hangs. So the lock is read consistently again and again, and time counts only within a *chain*: an unbroken series of prompt answers
  * that show no renewal. Reads can succeed while writes hang, so time counts only from when another Lease was written.
  */
 

@@ -138,7 +138,7 @@ export class EvidenceCollector {
     try {
       while (!signal.aborted) {
         const sentAt = clock.monotonicMs();
-        // The GET names no resource version, so the answer comes from etcd and not from the API server's cache.
+        // The GET names no resource version, so the answer is consistent: it shows every earlier write.
         const lease = await getOrThrow(client, lockLocation(investigation.lock), { signal });
         const isRenewed = !isSameRenewal(renewalPairOf(readLock('Lease', lease)), investigation.renewed);
         if (isRenewed) return;
