@@ -14,16 +14,22 @@ import { inspect } from 'node:util';
 import { systemClock, type Clock } from '../runtime/clock.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/ports.ts';
+import { processWarningLogger } from './default-log.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
 import { isTermEndError, createLiveTerm } from './live-term.ts';
 import { stepElection } from './machine.ts';
-import { requireOptionTypes, requireType, tolerance, typeOf, withMethods } from './option-types.ts';
+import {
+  findUnknownOptions,
+  requireOptionTypes,
+  requireType,
+  tolerance,
+  typeOf,
+  withMethods,
+} from './option-types.ts';
 import {
   electorOptionTypes,
   explicitDurations,
-  processWarningLogger,
   keepAliveSleep,
-  findUnknownOptions,
   type ElectionEnd,
   type ElectorOptions,
 } from './options.ts';

@@ -10,8 +10,10 @@ import { collectionPath, objectPath } from '../kube-client/paths.ts';
 import { leases } from '../kube-client/resources.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { asText, jsonValueAt, isObject, type JsonObject } from '../core/locks/json.ts';
+import { processWarningLogger } from './default-log.ts';
 import {
   anObject,
+  findUnknownOptions,
   optional,
   requireOptionTypes,
   requireType,
@@ -20,7 +22,6 @@ import {
   type OptionType,
   type OptionTypes,
 } from './option-types.ts';
-import { findUnknownOptions, processWarningLogger } from './options.ts';
 import { readPodDefaults } from './pod.ts';
 import {
   leaseRecordFromSpec,

@@ -1,4 +1,5 @@
-/** Checks the types of options. A JavaScript program has no compiler for that, and environment variables give it only strings. */
+/** Checks the names and types of options. A JavaScript program has no compiler for that, and environment variables give it only strings. */
+import { nearestName } from '../text/input/nearest.ts';
 import { requireValidArgument } from './timing.ts';
 
 export interface OptionType {
@@ -45,6 +46,20 @@ export function requireOptionTypes(options: unknown, types: Readonly<Record<stri
 /** @throws LockwardenError `UsageInvalid`. The message leaves out the value, which may be a kubeconfig with its credentials. */
 export function requireType(name: string, value: unknown, { description, accepts }: OptionType): void {
   requireValidArgument(accepts(value), `${name} must be ${description}, but got ${describeType(value)}`);
+}
+
+/**
+ * Finds unknown options, each with the name that was probably meant. JavaScript callers have no compiler to catch a misspelt option, whose
+ * default would apply silently.
+ */
+export function findUnknownOptions(
+  options: object,
+  types: object,
+): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
+  const known = Object.keys(types);
+  return Object.keys(options)
+    .filter((option) => !known.includes(option))
+    .map((option) => ({ option, didYouMean: nearestName(option, known) ?? undefined }));
 }
 
 function describeType(value: unknown): string {

@@ -2,7 +2,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../runtime/clock.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
-import { nearestName } from '../text/input/nearest.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import { optional, typeOf, withMethods, type OptionTypes } from './option-types.ts';
 import type { LiveTerm } from './term.ts';
@@ -102,32 +101,6 @@ export const electorOptionTypes: OptionTypes<ElectorOptions> = {
   sleep: optional(typeOf('function')),
   random: optional(typeOf('function')),
 };
-
-/**
- * Finds unknown options, each with the name that was probably meant. JavaScript callers have no compiler to catch a misspelt option, whose
- * default would apply silently.
- */
-export function findUnknownOptions(
-  options: object,
-  types: object,
-): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
-  const known = Object.keys(types);
-  return Object.keys(options)
-    .filter((option) => !known.includes(option))
-    .map((option) => ({ option, didYouMean: nearestName(option, known) ?? undefined }));
-}
-
-/** The default logger, which emits warnings and errors as Node process warnings, and drops info messages. */
-export const processWarningLogger: Logger = { info: () => undefined, warn: emitWarning, error: emitWarning };
-
-/**
- * Emits a log entry as a process warning. A stack trace would be unreadable in JSON, so it goes into the process warning's `detail`, which
- * Node prints verbatim.
- */
-function emitWarning({ stack, ...fields }: { readonly stack?: unknown }, message: string): void {
-  const detail = typeof stack === 'string' ? { detail: stack } : {};
-  process.emitWarning(`${message}: ${JSON.stringify(fields)}`, { type: 'ElectionWarning', ...detail });
-}
 
 /** LIMIT: a Node timer fires at once if its delay exceeds 31 bits of milliseconds. Waking early does not harm the elector. */
 const sleepMaxMs = 2 ** 31 - 1;
