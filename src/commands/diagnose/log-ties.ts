@@ -7,12 +7,21 @@ import { isCandidateFact, type DiagnosisEvidence } from '../../diagnosis/evidenc
 import { withPodsCorrected } from '../../diagnosis/evidence/known-pods.ts';
 import { isLockNameIncomplete, withLocksCompleted } from '../../diagnosis/evidence/lock-names.ts';
 import { guessWorkloadKey } from '../../diagnosis/evidence/workloads.ts';
+import type { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
+import type { Pod } from '../../kube-client/objects.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import type { ClusterEvidenceReader } from './cluster.ts';
 import { forEachConcurrently } from './for-each.ts';
 import { accountOf, isStaticPod, mayUpdateLock, mountsNoToken, usesOwnKubeconfig } from './pod-access.ts';
 
-type Cluster = Pick<ClusterEvidenceReader, 'locks' | 'pods' | 'presentPods' | 'reading'>;
+/** What has been read from the cluster. Pods are named `NAMESPACE/NAME`. */
+interface Cluster {
+  readonly reading: Pick<ClusterReader, 'client'>;
+  readonly locks: LockHistoryStore;
+  readonly pods: ReadonlyMap<string, Pod>;
+  /** The holder's pod of each diagnosed lock. */
+  readonly presentPods: ReadonlyMap<string, string | null>;
+}
 
 /** A loss, an acquisition, or a candidate's attempt. */
 interface Mention {

@@ -9,7 +9,7 @@ import { findElectionFlag } from '../../../../src/diagnosis/candidates/election-
 import { leaseObject, timeAt } from '../../diagnosis/objects.ts';
 import { orders, t0 } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
-import { rejectionLine } from '../../../support/inspect/log-lines.ts';
+import { bypassLine } from '../../../support/inspect/log-lines.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 
 let cluster: Cluster;
@@ -148,7 +148,7 @@ it('counts the records of this cluster’s replicas, and not those of a lockward
   const question = { client: cluster.server.client, namespace: null, sinceAgoMs: 86_400_000 };
   const search = new PodLogSearch(question, evidence);
   const known = { losers: [], holders: [], lockNamespaces: [], unclearNamespaces: [] };
-  logs.set('guest', [`${timeAt(-9)} ${rejectionLine('11:59:51')}`]);
+  logs.set('guest', [`${timeAt(-9)} ${bypassLine(timeAt(-9))}`]);
   await search.readReplicas([sketchPod(pod('lockwarden-system', 'own'))], t0);
   await search.search(likelyCandidatesFirst([sketchPod(pod('tenant', 'guest'))], known), t0);
   expect(evidence).toEqual(emptyEvidence());
