@@ -287,7 +287,7 @@ describe.skipIf(browser === null).each([1280, 390])('at %d px', (width) => {
     const page = await open((await serve()).url, width);
     expect((await page.locator('.name b').allTextContents()).toSorted()).toEqual(all);
     const shown = await page.locator('.holder bdi').allTextContents();
-    expect(shown.map((each) => each.replace(' (gone)', '')).toSorted()).toEqual([...holders, pod].toSorted());
+    expect(shown.map((each) => each.replace(' (?)', '')).toSorted()).toEqual([...holders, pod].toSorted());
     await expectToFit(page);
   });
 

@@ -6,6 +6,7 @@ import type { LockMemory } from '../../../../core/memory/lock-memory.ts';
 import type { LockRef, LockState } from '../../../../core/lock.ts';
 import { holderTermOf } from '../../../../core/holder/process.ts';
 import { holderPodOf } from '../../../../core/memory/stored.ts';
+import { lockRecordOf } from '../../../../core/time/stamps.ts';
 import type { Interval } from '../../../../core/time/time.ts';
 import { isSystemLease } from '../../../../diagnosis/evidence/elections.ts';
 import type { LockHistoryStore } from '../../../locks/lock-store.ts';
@@ -18,6 +19,8 @@ export interface HolderPodClues {
   /** A time at which this holder had the lock. If the identity names a node, a pod created there later cannot be the holder. */
   readonly heldMs: number | null;
   readonly isLive: boolean;
+  /** Whether the lock has a lease that has not expired, so that its holder seems to renew it. */
+  readonly isRenewed?: boolean;
   /** The pod that replicas saw acquire the lock, or have matched to the identity. */
   readonly judged: {
     readonly pod: PodRef;
@@ -42,12 +45,14 @@ export function currentHolderOf(
   if (stored === null || holderTerm === null) return null;
   const { state } = stored;
   const pod = holderPodOf(stored, known.holderPodFacts);
+  const isLive = expiryOf(state, null, now, 0).verdict !== 'expired';
   return {
     lock,
     identity: holderTerm.holder,
     managers: managersOf(memory),
     heldMs: holderTerm.renewedAt,
-    isLive: expiryOf(state, null, now, 0).verdict !== 'expired',
+    isLive,
+    isRenewed: isLive && lockRecordOf(state)?.leaseDurationMs != null,
     judged: pod && { pod, state, isWrittenSince: known.holderPodFacts.at(-1)?.version !== state.version },
   };
 }

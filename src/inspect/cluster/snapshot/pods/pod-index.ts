@@ -82,11 +82,11 @@ export class PodIndex {
    * identity names, the acquiring pod if its state is known, a pod on the node that the identity names, and last any other guess.
    */
   resolve(holder: HolderPodClues): HolderPod | null {
-    const { lock, identity, judged, isLive } = holder;
+    const { lock, identity, judged } = holder;
     const taker = judged && this.byToken(judged.pod, judged.state, judged.isWrittenSince);
     if (judged !== null && isIdentityOfOnePod(identity, judged.pod)) return taker;
     const ofControlPlane = this.#get(lock.namespace, staticPodName(lock, identity) ?? '');
-    const named = asRunningHolder(ofControlPlane) ?? this.byIdentity(identity, lock.namespace, { isLive });
+    const named = asRunningHolder(ofControlPlane) ?? this.byIdentity(identity, lock.namespace, holder);
     // A running pod that the identity names wins, because an operator may acquire a lock on behalf of another pod.
     if (named?.state === 'runs' && (taker === null || named.namespace === lock.namespace)) return named;
     if (taker !== null && taker.state !== 'unknown') return taker;
@@ -131,7 +131,11 @@ export class PodIndex {
   }
 
   /** Finds the pod that an identity names. It prefers the lock's `namespace`, and accepts only a unique match elsewhere. */
-  byIdentity(identity: string, namespace: string, { isLive = true } = {}): HolderPod | null {
+  byIdentity(
+    identity: string,
+    namespace: string,
+    { isLive = true, isRenewed = false } = {},
+  ): HolderPod | null {
     // The guesses split the identity at dots, but a pod's name may contain dots.
     const guesses = guessPodNames(identity);
     const names = [...new Set([identity, ...guesses])];
@@ -150,8 +154,8 @@ export class PodIndex {
     if (name === undefined) return null;
     const home = this.#homeOf(identity, namespace);
     // Some programs use a lock outside their own namespace, so only a list of all namespaces proves that the pod is gone. Even
-    // that proves nothing while the lease is live, because the holder may renew from another cluster.
-    const state = this.namespaces === null && !isLive ? 'gone' : 'unknown';
+    // that proves nothing while the lease is renewed, because the holder may run in another cluster.
+    const state = this.namespaces === null && !isRenewed ? 'gone' : 'unknown';
     return home === null ? null : { namespace: home, name, told: 'identity', state };
   }
 

@@ -186,7 +186,8 @@ describe('the holder’s pod', () => {
     [`${web}_external`, `team/${web} runs by identity`, running],
     ['db-0', 'other/db-0 runs by identity', running],
     [long, `team/${long}-abc runs by identity`, running],
-    [withUuid, `team/${web} gone by identity`, pods([])],
+    // The lease is live, so its holder may run in another cluster.
+    [withUuid, `team/${web} unknown by identity`, pods([])],
     [withUuid, `team/${web} unknown by identity`, pods([], ['team'])],
     [withUuid, `team/${web} unknown by identity`, pods([], [])],
     ['worker-3', null, running],
