@@ -1,6 +1,6 @@
 /** The sentences around the table of `lockwarden locks`. */
 import { describeLock } from '../../core/lock.ts';
-import { describeGap, gapKey } from '../../features/protection/gaps.ts';
+import { describeGap, gapKey, type ProtectionGap } from '../../features/protection/gaps.ts';
 import {
   protectionOrder,
   protectionStates,
@@ -152,8 +152,15 @@ function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
   return protection !== null && gaps?.[0]?.cause === 'MildRule' ? whyTheftPasses[protection] : undefined;
 }
 
-/** Says which locks can be stolen, in one line for each reason. */
-export function theftLines(rows: readonly LockRow[], nameOf: (row: LockRow) => string): readonly string[] {
+/**
+ * Says which locks can be stolen, in one line for each reason.
+ * @param remarkOf words what to append to a reason
+ */
+export function theftLines(
+  rows: readonly LockRow[],
+  nameOf: (row: LockRow) => string,
+  remarkOf: (row: LockRow, gap: ProtectionGap) => string = () => '',
+): readonly string[] {
   const gaps = rows.flatMap((row) =>
     exposingGapsOf(row)
       // The first theft is the easiest. `lockwarden explain` shows all.
@@ -162,7 +169,8 @@ export function theftLines(rows: readonly LockRow[], nameOf: (row: LockRow) => s
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
         const mild = mildRulesOf(row);
-        return { row, key: mild ?? gapKey(gap), why: mild ?? describeGap(gap).why };
+        const remark = remarkOf(row, gap);
+        return { row, key: (mild ?? gapKey(gap)) + remark, why: (mild ?? describeGap(gap).why) + remark };
       }),
   );
   return [...Map.groupBy(gaps, ({ key }) => key).values()].flatMap(([first, ...others]) => {

@@ -13,8 +13,9 @@ Examples:
 
 A cluster is protected while thefts of locks are rejected. This command stores nothing.
 
---enforcing checks that the installation and the policies reject thefts. It also passes if a lock is only partly protected because of its
-holder, such as one whose pod is not known. A theft in two steps can take that lock. \`.protected\` in JSON is then false.
+--enforcing checks that the installation and the policies reject thefts, and that the stand-in is not lost or damaged. It also passes if a
+lock is only partly protected because of its holder, such as one whose pod is not known. A theft in two steps can take that lock.
+\`.protected\` in JSON is then false.
 
 If -n names a team’s namespace, the answer, --enforcing and --wait are about the locks there. If you may not read lockwarden’s own
 objects, the command tries an early takeover of each lock as a dry run, and --enforcing checks only that.

@@ -52,7 +52,9 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo): P
       : readStatus(scope));
     const { summary, ...data } = reading.report;
     io.stdout.write(output === 'table' ? textOf(reading, io) : formatData(data, output));
-    return isInTime && !shouldStatusFail(summary.causes, enforcing) ? 0 : 1;
+    // A new stand-in may be lost without anybody knowing yet. `--wait` has given it the time to show that.
+    const isTooEarly = enforcing && !options.wait && data.switch === 'Unproven';
+    return isInTime && !isTooEarly && !shouldStatusFail(summary.causes, enforcing) ? 0 : 1;
   });
 }
 

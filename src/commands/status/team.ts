@@ -17,6 +17,8 @@ import { printable } from '../../text/print/text.ts';
 import { capitalised, countWithNoun, joinWords } from '../../text/print/words.ts';
 import { lockListingOf, type LockListing } from '../locks/lock-listing.ts';
 import { lockColumnsWith, lockKindSlashName, protectionColumn } from '../locks/locks-columns.ts';
+import type { ProtectionGap } from '../../features/protection/gaps.ts';
+import { setByRemark } from '../../inspect/cluster/checks/weakening-policies.ts';
 import { countLocksByState, locksNextStep, policyStep, theftLines } from '../locks/locks-summary.ts';
 import { lockoutLines, policyLines } from '../locks/locks-table.ts';
 import { formatLockFindings } from '../output/finding-text.ts';
@@ -53,13 +55,15 @@ export function teamTable(
     fit: { width, shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] },
   });
   const findings = rows.map((row) => ({ name: lockKindSlashName(row), findings: shownFindingsOf(row) }));
+  const setBy = (lock: LockRow, gap: ProtectionGap): string =>
+    setByRemark(snapshot.context.policies, { lock, gaps: [gap] });
   const headline = paint(toneStyles[report.summary.tone], printable(headlineOf(listing, report)));
   return joinParagraphs([
     [headline, ...lockoutLines(listing)].join('\n'),
     rows.length === 0 ? '' : table.print(rows),
     [
       ...formatLockFindings(findings, paint),
-      ...(report.state === 'Running' ? theftLines(rows, lockKindSlashName) : []),
+      ...(report.state === 'Running' ? theftLines(rows, lockKindSlashName, setBy) : []),
       ...policyLines(listing),
       ...unreadLines(snapshot, report),
     ].join('\n'),

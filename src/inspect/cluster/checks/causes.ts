@@ -44,7 +44,7 @@ import { isAbandonedLock, rowProblemsOf, type LockRow } from '../rows/lock-rows.
 import { isDueToOwnOutage } from '../rows/row-findings.ts';
 import { firstReadFailure, hasTrials, type ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { findStandInDamage, restoreRemedy } from './stand-in-damage.ts';
-import { rejectsAny, type LockSurvey } from './survey.ts';
+import { defaultIn, rejectsAny, type LockSurvey } from './survey.ts';
 import { namespacesSuspended, suspended, teamSuspended } from './suspended.ts';
 import { failedTrials, rejectedTrials } from './trial-verdict.ts';
 import { tokensRejected } from './token-repair.ts';
@@ -54,6 +54,7 @@ import { leasesOnlyRemedy } from '../../../policy/leases-only.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';
 import { worstServerFault, letsTheftsPass } from './server-faults.ts';
 import { policyToEdit } from '../snapshot/loaded-policies.ts';
+import { describeWeakeningPolicies, setByRemark } from './weakening-policies.ts';
 
 export interface ClusterProblem extends ProblemDetails {
   readonly kind: keyof typeof ranking;
@@ -105,7 +106,7 @@ const ranking = {
   ReportsUnread: ({ snapshot }) => reportsUnread(snapshot),
   LocksUnread: ({ snapshot }) => locksUnread(snapshot),
   AllRejected: ({ snapshot, rows }) => rejectedTrials(snapshot, rows),
-  StandInDamaged: ({ snapshot }) => findStandInDamage(snapshot),
+  StandInDamaged: standInDamaged,
   PluginOff: pluginOff,
   FrozenView: frozenView,
   Unconfined: unconfined,
@@ -347,7 +348,8 @@ function mildDefault({ snapshot, survey }: ProblemInputs): Found {
   const first = note !== undefined && isByDefault ? `${printable(note)} ` : '';
   const [name, meaning] = protectionStates[survey.byDefault];
   const hasExceptions = rejectsAny(survey) || survey.byDefault === 'Partial';
-  const clause = `the default is ${name}, so ${meaning}${hasExceptions ? '. Policies make exceptions' : ''}${mistypedModeNote(snapshot)}`;
+  const setBy = setByRemark(snapshot.context.policies, defaultIn(snapshot));
+  const clause = `the default is ${name}${setBy}, so ${meaning}${hasExceptions ? '. Policies make exceptions' : ''}${mistypedModeNote(snapshot)}`;
   return {
     ...limiting(hasExceptions ? 'partly' : 'no', clause),
     why: `${name}: ${meaning}; to enforce: ${remedy}`,
@@ -362,10 +364,11 @@ function unprotectedNamespace({ snapshot, survey }: ProblemInputs): Found {
   if (team === undefined || own.state !== 'Running' || !isEnforcementKnown(snapshot)) return null;
   if (survey.byDefault === 'Enforcing' || rejectsAny(survey) || survey.exposed.length > 0) return null;
   const [name] = protectionStates[survey.byDefault];
+  const setBy = setByRemark(snapshot.context.policies, defaultIn(snapshot));
   return {
     ...limiting(
       survey.byDefault === 'Partial' ? 'partly' : 'no',
-      `a new lock of ${team.namespace} would be ${name}`,
+      `a new lock of ${team.namespace} would be ${name}${setBy}`,
     ),
     remedy: `To see why: ${shellStep`lockwarden explain lease/${team.namespace}/new`}`,
     fails: 'enforcing',
@@ -373,15 +376,14 @@ function unprotectedNamespace({ snapshot, survey }: ProblemInputs): Found {
 }
 
 /** The step that makes rejecting thefts the cluster's default. Null unless lockwarden runs, and that default is known to be milder. */
-export function howToEnforce(
-  { own, context, ownNamespace, team }: ClusterSnapshot,
-  { byDefault }: LockSurvey,
-): string | null {
+export function howToEnforce(snapshot: ClusterSnapshot, { byDefault }: LockSurvey): string | null {
+  const { own, context, ownNamespace, team } = snapshot;
   const { store } = context.policies;
   if (team !== undefined || byDefault === 'Enforcing') return null;
   const isKnownToRun = own.state === 'Running' && own.doubt === null;
   if (!isKnownToRun || letsTheftsPass(worstServerFault(own.servers))) return null;
-  if (store.enforcement === 'Deny') return 'change the ClusterLockPolicy that covers all namespaces';
+  if (store.enforcement === 'Deny')
+    return `change ${describeWeakeningPolicies(context.policies, defaultIn(snapshot)) || 'the ClusterLockPolicy that covers all namespaces'}`;
   return printable(describeStep(stepToEnforce(context.policies, ownNamespace)));
 }
 
@@ -485,6 +487,11 @@ function bypassed({ snapshot }: ProblemInputs): Found {
   return { ...limiting('partly', clause), remedy: bypassAdvice, fails: 'enforcing' };
 }
 
+function standInDamaged({ snapshot }: ProblemInputs): Found {
+  const damage = findStandInDamage(snapshot);
+  return damage && { ...damage, fails: 'enforcing' };
+}
+
 /**
  * Reports that the admission plugin for ValidatingAdmissionPolicies is off. To replicas, this looks like a frozen view that lacks the
  * heartbeat.
@@ -494,12 +501,13 @@ function pluginOff({ snapshot }: ProblemInputs): Found {
   return {
     headline: 'The admission plugin ValidatingAdmissionPolicy is off, so the stand-in and fences do nothing.',
     remedy: 'To use them, remove that plugin from --disable-admission-plugins on every API server.',
+    fails: 'enforcing',
   };
 }
 
 /**
  * Reports an API server whose cache of Leases is outdated, which breaks the stand-in and fences. The webhook still rejects thefts, so
- * the answer and the exit code stay.
+ * the answer stays, and only `status --enforcing` fails.
  */
 function frozenView({ snapshot: { own, objects } }: ProblemInputs): Found {
   if (own.standIn !== 'Frozen' && own.standIn !== 'Stuck') return null;
@@ -509,11 +517,13 @@ function frozenView({ snapshot: { own, objects } }: ProblemInputs): Found {
     return {
       headline: 'An API server’s view of Leases is frozen, so the stand-in and fences are lost.',
       remedy: restart,
+      fails: 'enforcing',
     };
   return {
     headline:
       'An API server’s view of Leases is frozen, so the stand-in rejects in the webhook’s place, and logs nothing.',
     remedy: `If that lasts, run ${inlineStep`kubectl delete validatingadmissionpolicybinding ${theftPolicyAndBindingIn(objects.standIn).find(isBinding)?.metadata?.name ?? ''}`}. ${pauseAdvice(objects)}${restart}`,
+    fails: 'enforcing',
   };
 }
 
@@ -559,5 +569,6 @@ function mostUrgentChore({ snapshot, rows, survey, hasCertificateFindings }: Pro
     rows.some(isAbandonedLock) &&
       `To see whether a pod fails to take an abandoned lock: ${shellStep`lockwarden diagnose -A`}`,
   ].find((each) => each !== false);
-  return remedy === undefined ? null : { remedy };
+  if (remedy === undefined) return null;
+  return { remedy, fails: own.standIn === 'Missing' ? 'enforcing' : 'never' };
 }

@@ -23,7 +23,7 @@ export const restoreRemedy = (): string => `To restore the stand-in, ${reinstall
 
 /**
  * Reports a stand-in that was installed for another namespace, edited or partly deleted. The webhook still rejects thefts, so the
- * answer and the exit code stay.
+ * answer stays.
  */
 export function findStandInDamage({ own, objects }: ClusterSnapshot): StandInDamage | null {
   const stored = objects.standIn.flatMap((each) => foundOrNull(each) ?? []);

@@ -15,8 +15,10 @@ import {
   type ProtectionState,
 } from '../../../features/protection/protection.ts';
 import { builtInSettings } from '../../../policy/built-in.ts';
+import { anyLock } from '../../../policy/weakening.ts';
 import { exposingGapsOf, type LockRow } from '../rows/lock-rows.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
+import { setByRemark, type LockGaps } from './weakening-policies.ts';
 
 /** Locks that can be stolen for the same reason. The text is worded for the first. */
 interface StealableLockGroup extends GapDescription {
@@ -64,17 +66,17 @@ export function surveyLocks(snapshot: ClusterSnapshot, rows: readonly LockRow[])
       if (row.isAddOn === true && row.enforcement === null) addOns.push(describeLock(row));
     } else if (isChecking && state !== 'Suspended')
       for (const gap of exposingGapsOf(row)) {
-        const group = exposed.getOrInsertComputed(gapKey(gap), () => ({
-          cause: gap.cause,
-          ...describeGap(gap),
-          locks: [],
-        }));
+        const setBy = setByRemark(snapshot.context.policies, { lock: row, gaps: [gap] });
+        const group = exposed.getOrInsertComputed(gapKey(gap) + setBy, () => {
+          const words = describeGap(gap);
+          return { cause: gap.cause, ...words, why: words.why + setBy, locks: [] };
+        });
         group.locks.push(describeLock(row));
       }
   }
   const olderLocks = rows.filter(({ isOlderInUse }) => isOlderInUse).map(describeLock);
   return {
-    byDefault: defaultIn(snapshot),
+    byDefault: defaultIn(snapshot).state,
     locks,
     leftOut,
     addOns,
@@ -90,10 +92,12 @@ export function isLeftOut(row: LockRow, { context, ownNamespace }: ClusterSnapsh
   return builtInSettings(row, ownNamespace) !== builtInDefaults && row.enforcement !== 'Deny';
 }
 
-/** A made-up lock that shows the default. No namespace can have this name, so only policies for all namespaces cover it. */
-const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
-
-function defaultIn({ own: { installation }, context, team }: ClusterSnapshot): ProtectionState {
+/** The protection of a made-up lock that shows the default of the cluster, or of a team's namespace. */
+export function defaultIn({
+  own: { installation },
+  context,
+  team,
+}: ClusterSnapshot): LockGaps & { readonly state: ProtectionState } {
   const lock = { ...anyLock, ...(team && { namespace: team.namespace }) };
   // Pretend that the webhook matches, and that no replica fails. A provider may restrict webhooks to namespaces with a label that the
   // made-up one lacks. A team's namespace has its real labels.
@@ -104,7 +108,12 @@ function defaultIn({ own: { installation }, context, team }: ClusterSnapshot): P
     failurePolicyFor: () => installation.failurePolicyFor(lock) ?? (team ? null : 'Ignore'),
   };
   const target = { lock, memory: emptyLockMemory, now: null };
-  return protectionOf(selectsAll, target, context.policies.store.resolve(lock)?.settings ?? null).state;
+  const { state, gaps } = protectionOf(
+    selectsAll,
+    target,
+    context.policies.store.resolve(lock)?.settings ?? null,
+  );
+  return { lock, state, gaps };
 }
 
 /** Whether at least some thefts of some lock are rejected. */

@@ -142,6 +142,7 @@ describe('a user who may not read the webhook configuration', () => {
   );
 
   it('waits for the copy to catch up', async () => {
+    installStandIn();
     publish(['7', '6']);
     expect((await run({ wait: true, enforcing: true }, () => publish(['7']))).exitCode).toBe(0);
   });
@@ -497,6 +498,7 @@ describe('lockwarden status', () => {
   it('does not call a new stand-in ready that it cannot ask', async () => {
     installStandIn([], [{ time: new Date(t0 - 5_000).toISOString() }]);
     expect(await data()).toMatchObject({ protected: true, switch: 'Unproven' });
+    expect([(await run()).exitCode, (await run({ enforcing: true })).exitCode]).toEqual([0, 1]);
     const { exitCode, text, errors } = await run({ wait: true });
     expect(exitCode).toBe(1);
     expect(errors).toContain('timed out while waiting for proof that the stand-in sees the heartbeat');
@@ -551,6 +553,7 @@ describe('lockwarden status with several API servers', () => {
       1,
     ],
   ])('reports %j', async (report, expected, plain, enforcing) => {
+    installStandIn();
     note(report);
     const { text, exitCode } = await run();
     expect(text).toMatch(expected);
@@ -591,11 +594,11 @@ describe('under a frozen view of Leases', () => {
     ['an old heartbeat that the stand-in ignores', [old], [old], 'Frozen'],
     ['no heartbeat', [null], [], 'Frozen'],
     ['an old heartbeat that a rendered or earlier stand-in goes by', [old], [], 'Stuck'],
-  ])('with %s, it says what is lost, and exits with 0', async (_, noted, ignored, state) => {
+  ])('with %s, it says what is lost, and fails only --enforcing', async (_, noted, ignored, state) => {
     installStandIn(ignored);
     objects.set(heartbeat, withFrozenViews(proof(2), noted));
     const { text, exitCode } = await run();
-    expect(exitCode).toBe(0);
+    expect([exitCode, (await run({ enforcing: true })).exitCode]).toEqual([0, 1]);
     expect(text).toMatch(/frozen view[^]*fences/);
     expect(await data()).toMatchObject({ switch: state });
   });
@@ -627,7 +630,16 @@ describe('under a frozen view of Leases', () => {
     const { text, exitCode } = await run();
     expect(text).toMatch(expected);
     expect(/restart|frozen/i.test(text)).toBe(!text.includes('Policy is off'));
-    expect(exitCode).toBe(0);
+    expect([exitCode, (await run({ enforcing: true })).exitCode]).toEqual([0, 1]);
+  });
+
+  it.each([[[]], [[old]]])('--enforcing fails without a binding, with the frozen views %j', async (views) => {
+    installStandIn();
+    const binding = noOpStandInObjects.find(({ metadata }) => metadata?.name === 'lockwarden-stand-in')!;
+    expect((await run({ enforcing: true })).exitCode).toBe(0);
+    objects.delete(admissionObjectPathOf(binding));
+    objects.set(heartbeat, withFrozenViews(proof(2), views));
+    expect([(await run()).exitCode, (await run({ enforcing: true })).exitCode]).toEqual([0, 1]);
   });
 });
 

@@ -87,7 +87,7 @@ describe('a team’s answer', () => {
     expect((await status({ namespace: 'other' })).answer).toMatch(/^0 Protected: other has no locks yet/);
     setPolicy('other', { enforcement: 'Audit' });
     expect((await status({ namespace: 'other' })).answer).toBe(
-      '1 Not protected: a new lock of other would be audit only.',
+      '1 Not protected: a new lock of other would be audit only, as set by lockpolicy/other/ours.',
     );
     cluster.leases('kube-system', { 'kube-scheduler': {} });
     expect((await status({ namespace: 'kube-system' })).answer).toMatch(/^1 Not protected: /);
