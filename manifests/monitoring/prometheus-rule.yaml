@@ -63,6 +63,18 @@ spec:
               or $labels.namespace "NAMESPACE" }} -l app.kubernetes.io/name=lockwarden --tail=-1 | grep
               ''lock stolen''`.'
             runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenlockstolen
+        - alert: LockwardenEnforcementDropped
+          expr: max by (cluster, namespace) (lockwarden_enforcement_dropped) > 0
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: This cluster has enforced, but lockwarden now lets thefts pass.
+            description:
+              'Old manifests, a rollback or a policy may have made it audit-only. `lockwarden status` says how
+              to enforce again. If the change is meant, end this alert: `kubectl delete configmap
+              lockwarden-enforced -n {{ or $labels.namespace "NAMESPACE" }}`.'
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenenforcementdropped
         - alert: LockwardenServerNotCalling
           expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0
           for: 2m

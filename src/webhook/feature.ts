@@ -29,6 +29,8 @@ export interface Parts {
   readonly store: PolicyStore;
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
   readonly tested: Pick<TestedLocks, 'has'>;
+  /** The Events about lockwarden itself, which a flood of `lockEvents` cannot displace. */
+  readonly events: KubernetesEventSink;
   readonly lockEvents: KubernetesEventSink;
   readonly roster: ReplicaRoster;
   readonly webhookWatch: Pick<WebhookWatch, 'configuration'>;

@@ -60,6 +60,15 @@ spec:
             ) > 0
           labels:
             severity: warning
+        - alert: LockwardenEnforcementDropped
+          annotations:
+            description: 'Old manifests, a rollback or a policy may have made it audit-only. `lockwarden status` says how to enforce again. If the change is meant, end this alert: `kubectl delete configmap lockwarden-enforced -n {{ "{{" }} or $labels.namespace "NAMESPACE" }}`.'
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardenenforcementdropped
+            summary: This cluster has enforced, but lockwarden now lets thefts pass.
+          expr: max by (cluster, namespace) (lockwarden_enforcement_dropped) > 0
+          for: 1m
+          labels:
+            severity: warning
         - alert: LockwardenServerNotCalling
           annotations:
             description: Thefts in two steps pass through that server. The stand-in is awake, and rejects early takeovers of Leases. `lockwarden status` names the server and the cause.

@@ -6,6 +6,7 @@ import { addFailover } from '../../features/failover/replica/plug-in.ts';
 import { addFences } from '../../features/fences/replica/plug-in.ts';
 import { addLint } from '../../features/lint/replica/plug-in.ts';
 import { addLockouts } from '../../features/lockouts/replica/plug-in.ts';
+import { addMode } from '../../features/mode/replica/plug-in.ts';
 import { addPolicyConditions } from '../../features/policy-conditions/replica/plug-in.ts';
 import { addProtection } from '../../features/protection/replica/plug-in.ts';
 import type { ProtectionReporter } from '../../features/protection/replica/protection-report.ts';
@@ -28,6 +29,7 @@ export function addFeatures(replica: Replica): { readonly protection: Protection
   });
   const summary = addSummary(replica.named('summary'));
   addLockouts(replica.named('lockouts'));
+  addMode(replica.named('mode'));
   addThefts(replica.named('thefts'));
   const bypasses = addBypasses(replica.named('bypasses'), protection, summary);
   addDiagnosis(replica.named('diagnosis'), bypasses, summary);

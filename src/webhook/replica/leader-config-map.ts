@@ -52,6 +52,8 @@ export class LeaderConfigMap implements LeaderTask {
   async #publish(signal: AbortSignal): Promise<void> {
     const { client, clock, config } = this.#options;
     const data = this.#content.data();
+    // Somebody may delete the ConfigMap meanwhile, so it is written as soon as there is data again.
+    if (data === null) this.#published = null;
     const at = clock.monotonicMs();
     const last = this.#published;
     const isCurrent = last !== null && isDeepStrictEqual(last.data, data) && at - last.at < rewriteMs;

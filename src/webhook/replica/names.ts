@@ -19,6 +19,9 @@ export const lockoutsConfigMapName = 'lockwarden-lockouts';
 export const bypassesConfigMapName = 'lockwarden-bypasses';
 export const summaryConfigMapName = 'lockwarden-summary';
 
+/** The ConfigMap whose existence says that the cluster has enforced. */
+export const enforcedConfigMapName = 'lockwarden-enforced';
+
 /** The ConfigMap with the CA bundle for the readers of the read API. */
 export const caConfigMapName = 'lockwarden-ca';
 

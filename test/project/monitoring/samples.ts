@@ -52,6 +52,7 @@ export const healthy: Samples = {
   'lockwarden_api_server_clock_skew_seconds{instance="a"}': steady(0),
   'lockwarden_api_server_frozen_view{instance="a"}': steady(0),
   'lockwarden_account_unconfined{instance="a"}': steady(0),
+  'lockwarden_enforcement_dropped{instance="a"}': steady(0),
   'lockwarden_watch_stale{kind="Lease", instance="a"}': steady(0),
   'lockwarden_failing{task="PodLookups", instance="b"}': steady(0),
   'process_start_time_seconds{instance="a"}': steady(0),
@@ -112,6 +113,14 @@ export const cases: readonly Case[] = [
       { at: 33, fires: [alert] },
     ],
   })),
+  {
+    title: 'a cluster that has enforced, and is audit-only again',
+    changed: { 'lockwarden_enforcement_dropped{instance="a"}': then(0, 60, 1) },
+    moments: [
+      { at: 30, fires: [] },
+      { at: 32, fires: ['LockwardenEnforcementDropped'] },
+    ],
+  },
   {
     title: 'an account that is not confined',
     changed: { 'lockwarden_account_unconfined{instance="a"}': then(0, 60, 1) },
