@@ -50,7 +50,10 @@ test('it removes a running installation, and keeps what others own', async () =>
   expect(await namesAt(`${home}/secrets`)).toEqual(['registry']);
   expect(await namesAt(`${home}/configmaps`)).toEqual([]);
   expect(await namesAt(`/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases`)).toEqual([]);
-  expect(await findObject(client, policy)).not.toBeNull();
+  for (const path of [policy, '/apis/lockwarden.dev/v1alpha1/namespaces/default/lockfences/orders'])
+    expect(listAt(await getObject(client, path), 'status', 'conditions')).toMatchObject([
+      { type: 'Ready', status: 'False', reason: 'Uninstalled' },
+    ]);
   expect(await getObject(client, home)).not.toHaveProperty([
     'metadata',
     'labels',

@@ -35,7 +35,7 @@ export async function requireAccess(
     const batch = questions.slice(start, start + reviewsAtOnce);
     const answers = await Promise.all(batch.map(({ verb, place }) => isAllowed(client, verb, place)));
     for (const { verb, place } of batch.filter((_, index) => answers[index] !== true))
-      missing.add(`${verb} ${place.plural}`);
+      missing.add(`${verb} ${place.plural}${place.subresource === undefined ? '' : `/${place.subresource}`}`);
   }
   if (missing.size > 0)
     throw new LockwardenError(
@@ -45,9 +45,16 @@ export async function requireAccess(
 }
 
 function isAllowed(client: KubeClient, verb: string, place: ObjectLocation<unknown>): Promise<boolean> {
-  const { apiVersion, plural: resource } = place;
+  const { apiVersion, plural: resource, subresource } = place;
   const name = verb === 'create' ? '' : place.name;
   // A request for a Namespace counts as one inside of it.
   const namespace = place.namespace ?? (resource === namespaces.plural ? name : '');
-  return isAllowedByRbac(client, { verb, group: groupOf(apiVersion), resource, namespace, name });
+  return isAllowedByRbac(client, {
+    verb,
+    group: groupOf(apiVersion),
+    resource,
+    namespace,
+    name,
+    ...(subresource !== undefined && { subresource }),
+  });
 }

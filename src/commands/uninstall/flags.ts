@@ -8,8 +8,8 @@ Examples:
 It names the cluster, says what it will delete, and asks first. Leaders keep their locks. If it is interrupted, run it again. It does not
 remove an installation that Helm, Argo CD or Flux manages.
 
-It keeps your policies and fences, and lockwarden’s namespace if that has other objects. It also keeps the anchors. These admission policies
-reject nothing, but API servers need them to go on watching Leases.
+It keeps your policies and fences, whose condition Ready then says that they have no effect. It keeps lockwarden’s namespace if that has
+other objects. It also keeps the anchors. These admission policies reject nothing, but API servers need them to go on watching Leases.
 
 Exit codes:
   0  lockwarden is gone, or was not installed

@@ -8,6 +8,7 @@ import { caSecretName } from '../../certificates/secret-store.ts';
 import { canaryLeaseName } from '../../core/names/canary.ts';
 import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
 import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';
+import { ownerOf } from '../../kube-client/owner.ts';
 import type { Resource } from '../../kube-client/paths.ts';
 import * as kube from '../../kube-client/resources.ts';
 import { factShardNames } from '../../webhook/facts/fact-shard.ts';
@@ -20,6 +21,7 @@ import {
   bypassesConfigMapName,
   webhookCopyConfigMapName,
   caConfigMapName,
+  enforcedConfigMapName,
   lockoutsConfigMapName,
   ownElectionLeaseName,
   summaryConfigMapName,
@@ -85,6 +87,15 @@ const isGeneratedFence: Matcher = (metadata) =>
 /** Also matches bindings with the policies' names, which an upgrade without pruning leaves. */
 const isStandIn = named(...Object.entries(confiningBindingNames).flat());
 const isAccountLimit = named('lockwarden-limits', 'lockwarden-release-only');
+/** Matches the admission policies that keep the CRDs, and that warn of a change of the mode. */
+const isSafeguard = named('lockwarden-keep-policies', 'lockwarden-keep-fences', 'lockwarden-mode');
+/** Matches the suspension of the cluster, and those of single namespaces. */
+const isSuspension: Matcher = ({ name = '' }) => name.split('.')[0] === suspensionName;
+/** Matches the roles and bindings of manifests/examples/on-call.yaml, which let people write every Lease. */
+const isOnCall = named('lockwarden-on-call');
+/** A tool such as Argo CD would bring such an object back, or fail without it. */
+const isOfTool: Matcher = (metadata) => ownerOf({ metadata }) !== null;
+const isRemovableOnCall: Matcher = (metadata) => isOnCall(metadata) && !isOfTool(metadata);
 const isService = own('metrics', 'review');
 const boundRoles = ['fences', 'fence-reader', 'read-api'];
 
@@ -93,21 +104,22 @@ const standIn = [group(kube.admissionPolicyBindings, isStandIn)];
 
 /** The cluster-wide objects. The permissions go before the admission policies that limit them. */
 const clusterWide = [
-  group(kube.clusterRoleBindings, own(...boundRoles)),
+  group(kube.clusterRoleBindings, own(...boundRoles), isRemovableOnCall),
   group(
     kube.clusterRoles,
     own(...boundRoles, 'failover', 'policies-view', 'policies-admin', 'review-reader'),
+    isRemovableOnCall,
   ),
   group(resourceOf(flowControlApi, 'flowschemas'), own('leases', 'lookups', 'facts')),
   group(resourceOf(flowControlApi, 'prioritylevelconfigurations'), own()),
-  group(kube.admissionPolicyBindings, isAccountLimit),
-  group(kube.admissionPolicies, isAccountLimit, isStandIn),
+  group(kube.admissionPolicyBindings, isAccountLimit, isSafeguard),
+  group(kube.admissionPolicies, isAccountLimit, isSafeguard, isStandIn),
 ];
 
 const namespaced = [
   // Without these, replicas that still run can recreate nothing.
-  group(kube.roleBindings, own()),
-  group(kube.roles, own()),
+  group(kube.roleBindings, own(), isRemovableOnCall),
+  group(kube.roles, own(), isRemovableOnCall),
   // The pods go before their Deployment, because a kubelet may keep to the grace period of a pod's first deletion. Without the
   // ServiceAccount, their ReplicaSet cannot replace them.
   group(kube.serviceAccounts, own()),
@@ -132,6 +144,7 @@ const namespaced = [
       lockoutsConfigMapName,
       bypassesConfigMapName,
       caConfigMapName,
+      enforcedConfigMapName,
       webhookCopyConfigMapName,
     ),
     named('lockwarden-dashboard', ...factShardNames),
@@ -139,7 +152,7 @@ const namespaced = [
   ),
   group(kube.leases, named(ownElectionLeaseName, canaryLeaseName, heartbeatLeaseName)),
   // A suspension ends last, because fences then reject again until the next step.
-  group(kube.roleBindings, named(suspensionName)),
+  group(kube.roleBindings, isSuspension),
   group(kube.roles, named(suspensionName)),
 ];
 
@@ -152,6 +165,9 @@ const crds = group(crdResource, named(...Object.values(policyKinds).map((each) =
 
 /** The admission policies that match nothing, but keep API servers watching Leases. They are never deleted. */
 export const anchors = group(kube.admissionPolicies, named(anchorName, fenceAnchorName));
+
+/** The role for people on call, if another tool manages it. Only that tool can remove it for good. */
+export const managedOnCallRole = group(kube.clusterRoles, (each) => isOnCall(each) && isOfTool(each));
 
 /**
  * The fences that users have applied from the output of `lockwarden fence`. They work without lockwarden, and no later installation would

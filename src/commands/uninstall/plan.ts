@@ -1,13 +1,21 @@
 /** Reads what `lockwarden uninstall` would delete and keep. It changes nothing. */
 import type { KubeClient } from '../../kube-client/client.ts';
+import { ownerOf, type Owner } from '../../kube-client/owner.ts';
 import { get } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { apiGroup } from '../../policy/api.ts';
 import { groupOf } from '../cli/access.ts';
 import { policyKinds } from '../cli/crds.ts';
+import { findOutdatedStatuses, type OutdatedStatus } from './conditions.ts';
 import { findGroup, findStep, type FoundObject } from './find.ts';
 import { ownLabelsOf, reasonToKeep } from './namespace.ts';
-import { anchors, handAppliedFences, uninstallSteps, type UninstallStep } from './parts.ts';
+import {
+  anchors,
+  handAppliedFences,
+  managedOnCallRole,
+  uninstallSteps,
+  type UninstallStep,
+} from './parts.ts';
 
 interface PlannedStep extends UninstallStep {
   readonly objects: readonly FoundObject[];
@@ -29,6 +37,10 @@ export interface UninstallPlan {
   readonly deletesPolicies: boolean;
   /** The users' policies and LockFences, such as `LockPolicy team/orders`. */
   readonly policies: readonly string[];
+  /** The policies and fences that stay, and whose conditions must be corrected. */
+  readonly outdated: readonly OutdatedStatus[];
+  /** The tool that manages the role for people on call, which therefore stays. */
+  readonly onCallOwner: Owner | null;
   readonly handAppliedFences: readonly string[];
   readonly anchors: readonly string[];
 }
@@ -46,18 +58,21 @@ export async function readPlan(
   for (const step of uninstallSteps(deletesPolicies))
     steps.push({ ...step, objects: await findStep(client, step, names) });
   const planned = await Promise.all(names.map((name) => planNamespace(client, name, steps, deletesPolicies)));
+  const [onCallRole = null] = await findGroup(client, managedOnCallRole);
   return {
     steps,
     namespaces: planned.filter((each) => each !== null),
     deletesPolicies,
     policies: await findPolicies(client),
+    outdated: deletesPolicies ? [] : await findOutdatedStatuses(client),
+    onCallOwner: ownerOf(onCallRole),
     handAppliedFences: (await findGroup(client, handAppliedFences)).map(({ name }) => name),
     anchors: (await findGroup(client, anchors)).map(({ name }) => name),
   };
 }
 
-export function isEmptyPlan({ steps, namespaces }: UninstallPlan): boolean {
-  return namespaces.length === 0 && steps.every(({ objects }) => objects.length === 0);
+export function isEmptyPlan({ steps, namespaces, outdated }: UninstallPlan): boolean {
+  return namespaces.length + outdated.length === 0 && steps.every(({ objects }) => objects.length === 0);
 }
 
 async function planNamespace(

@@ -7,6 +7,7 @@ import { namespaces, pods } from '../../kube-client/resources.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { waitUntil } from '../cli/wait.ts';
+import { correctStatuses } from './conditions.ts';
 import { describeFound, findStep, type FoundObject } from './find.ts';
 import { stopReplica, uninstallingLabel } from './locate.ts';
 import type { PlannedNamespace, UninstallPlan } from './plan.ts';
@@ -36,17 +37,29 @@ export async function removeAll(removal: Removal, plan: UninstallPlan): Promise<
   const { client, say } = removal;
   for (const { name } of plan.namespaces) await label(client, name, [uninstallingLabel], 'true');
   const deleted = plan.namespaces.filter(({ keptBecause }) => keptBecause === null);
-  for (const [index, { title, groups, objects, isInNamespace }] of plan.steps.entries()) {
-    const all = [...objects, ...(isInNamespace ? deleted : []).map(({ name }) => ({ ...namespaces, name }))];
-    for (const object of all) await removeObject(removal, object);
-    const outcome = groups.length === 0 ? 'skipped' : countWithNoun(all.length, 'object');
-    say(`${index + 1}/${plan.steps.length} ${title}: ${outcome}`);
+  const steps = stepsThatApply(plan, deleted);
+  for (const [index, { title, places }] of steps.entries()) {
+    for (const place of places) await removeObject(removal, place);
+    say(`${index + 1}/${steps.length} ${title}: ${countWithNoun(places.length, 'object')}`);
   }
   const left = await untilGone(removal, plan, deleted);
+  // This comes after the wait, when no replica can write the conditions back.
+  await correctStatuses(client);
   if (left !== null) return left;
   for (const { name, keptBecause, labels } of plan.namespaces)
     if (keptBecause !== null) await label(client, name, [...labels, uninstallingLabel], null);
   return null;
+}
+
+/** The steps that have something to delete, each with the places of its objects. */
+function stepsThatApply({ steps }: UninstallPlan, deleted: readonly PlannedNamespace[]) {
+  const ofNamespaces = deleted.map(({ name }) => ({ ...namespaces, name }));
+  return steps
+    .map(({ title, objects, isInNamespace }) => ({
+      title,
+      places: isInNamespace ? [...objects, ...ofNamespaces] : objects,
+    }))
+    .filter(({ places }) => places.length > 0);
 }
 
 async function label(client: KubeClient, name: string, keys: readonly string[], value: string | null) {

@@ -12,15 +12,18 @@ function describeDeleted(plan: UninstallPlan): readonly string[] {
   const policies = plan.deletesPolicies ? [...plan.policies, ...plan.handAppliedFences] : [];
   return section('It deletes:', [
     count > 0 && `${countWithNoun(count, 'object')} of lockwarden`,
-    ...plan.namespaces.map(({ name, keptBecause }) =>
-      keptBecause === null ? `the namespace \`${name}\`` : `lockwarden’s labels on the namespace \`${name}\``,
-    ),
+    ...plan.namespaces.map(describeDeletedOfNamespace),
     policies.length > 0 && `all your policies and fences: ${someOf(policies)}`,
   ]);
 }
 
+function describeDeletedOfNamespace({ name, keptBecause, labels }: PlannedNamespace): string | false {
+  if (keptBecause === null) return `the namespace \`${name}\``;
+  return labels.length > 0 && `lockwarden’s labels on the namespace \`${name}\``;
+}
+
 function describeKept(plan: UninstallPlan): readonly string[] {
-  const { deletesPolicies, policies, handAppliedFences, anchors } = plan;
+  const { deletesPolicies, policies, handAppliedFences, onCallOwner, anchors } = plan;
   const users = [
     policies.length > 0 &&
       `${someOf(policies)}, without effect until the next installation (--delete-policies deletes them)`,
@@ -30,6 +33,8 @@ function describeKept(plan: UninstallPlan): readonly string[] {
   return section('It keeps:', [
     ...plan.namespaces.map(describeKeptNamespace),
     ...(deletesPolicies ? [] : users),
+    onCallOwner !== null &&
+      `the role \`lockwarden-on-call\`, which may write every Lease. Remove it from ${onCallOwner.source}`,
     anchors.length > 0 &&
       `the anchor, an admission policy that matches nothing, and that a later installation needs: ${someOf(anchors)}`,
   ]);

@@ -2,6 +2,7 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import { usageError } from '../../runtime/errors.ts';
+import { firstOfEach } from '../../runtime/lists.ts';
 import { printable } from '../../text/print/text.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
@@ -75,8 +76,14 @@ export async function uninstall(
 
 /** The permissions that the plan needs. They are checked first, so that a missing one cannot leave half an installation. */
 function accessNeededFor(plan: UninstallPlan): readonly Access[] {
+  // One review for each kind is enough, however many policies there are.
+  const outdatedKinds = firstOfEach(
+    plan.outdated.map(({ place }) => place),
+    ({ plural }) => plural,
+  );
   return [
     ...plan.steps.flatMap(({ objects }) => objects.map((place) => ({ place, verbs: ['delete'] }))),
+    ...outdatedKinds.map((place) => ({ place: { ...place, namespace: null, name: '' }, verbs: ['patch'] })),
     ...plan.namespaces.map(({ name, keptBecause }) => ({
       place: { ...namespaceResource, name },
       verbs: keptBecause === null ? ['patch', 'delete'] : ['patch'],

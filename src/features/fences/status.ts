@@ -9,8 +9,17 @@ export interface ReadyCondition {
   readonly message: string;
 }
 
+/** The reason of `Ready` that `lockwarden uninstall` leaves on fences and policies. */
+export const uninstalledReason = 'Uninstalled';
+
 /** The reasons of `Ready` which mean that no admission policy was written for the current spec. */
-export const unwrittenReasons: readonly string[] = ['Invalid', 'Refused', 'OverLimit', 'AppliedByHand'];
+export const unwrittenReasons: readonly string[] = [
+  'Invalid',
+  'Refused',
+  'OverLimit',
+  'AppliedByHand',
+  uninstalledReason,
+];
 
 /**
  * LIMIT: the first errors are enough. The API server rejects a message over 32 KiB, and that would keep the other fences from being

@@ -147,6 +147,7 @@ export interface ResourceAccess {
   readonly name?: string;
   readonly group: string;
   readonly resource: string;
+  readonly subresource?: string;
   readonly verb: string;
 }
 

@@ -59,6 +59,7 @@ describe('an installation with every component', () => {
       `Pod/${home}/lockwarden-5d8-x`,
       deployment,
       `RoleBinding/${home}/lockwarden-suspended`,
+      `RoleBinding/${home}/lockwarden-suspended.team`,
       `Namespace/${home}`,
       'ValidatingAdmissionPolicy/lockwarden-fence-team.orders',
       ...crds.slice(0, 1),
@@ -89,7 +90,54 @@ describe('an installation with every component', () => {
   });
 });
 
+describe('the policies and fences that stay', () => {
+  const withReason = (reason: string) => ({ status: { conditions: [{ type: 'Ready', reason }] } });
+  const add = (cluster: FakeCluster, kind: string, name: string, reason: string): void =>
+    cluster.add('lockwarden.dev/v1alpha1', kind, { namespace: 'team', name }, withReason(reason));
+
+  it('say that they have no effect, also if another tool has removed lockwarden', async () => {
+    const cluster = new FakeCluster();
+    add(cluster, 'LockPolicy', 'ours', 'InForce');
+    add(cluster, 'LockFence', 'ours', 'Enforced');
+    add(cluster, 'LockFence', 'by-hand', 'AppliedByHand');
+    expect((await cluster.uninstall()).text).toContain('lockwarden is uninstalled.');
+    expect([...cluster.objects.values()]).toMatchObject(
+      ['Uninstalled', 'Uninstalled', 'AppliedByHand'].map(withReason),
+    );
+    expect((await cluster.uninstall()).text).toContain('is not installed');
+  });
+
+  it('need the permission to say that before anything is deleted', async () => {
+    const cluster = installed();
+    add(cluster, 'LockPolicy', 'ours', 'InForce');
+    cluster.mayNot = ['patch lockpolicies'];
+    await expect(cluster.uninstall()).rejects.toThrow('may not patch lockpolicies/status;');
+    expect(cluster.deleted).toEqual([]);
+  });
+});
+
+it('prints only the steps that delete something', async () => {
+  const cluster = installed();
+  cluster.objects.delete(webhook);
+  const { text } = await cluster.uninstall();
+  expect(text.match(/^\d\/\d [^:]+/gm)).toEqual([
+    '1/4 Remove the stand-in',
+    '2/4 Delete the cluster-wide objects',
+    '3/4 Delete the replicas and their objects',
+    '4/4 Delete the admission policies of fences',
+  ]);
+});
+
 describe('what others own', () => {
+  it('includes a role for people on call that a tool manages', async () => {
+    const cluster = installed();
+    const key = 'ClusterRole/lockwarden-on-call';
+    cluster.change(key, { annotations: { 'argocd.argoproj.io/tracking-id': 'roles:rbac' } });
+    const { code, text } = await cluster.uninstall();
+    expect([code, text]).toEqual([0, expect.stringContaining('Argo CD’s Application roles')]);
+    expect(cluster.keys).toContain(key);
+  });
+
   it.each([
     ['v1', 'Pod', 'debug'],
     ['v1', 'Secret', 'lockwarden-tls'],

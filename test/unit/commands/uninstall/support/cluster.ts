@@ -20,6 +20,7 @@ const manifests = [
   ...files('{manifests/components/*,certs/cert-manager}/*.yaml'),
   'policies/control-plane-guard/policy.yaml',
   'manifests/monitoring/prometheus-rule.yaml',
+  'manifests/examples/on-call.yaml',
   'manifests/install.yaml',
 ].filter((path) => !path.endsWith('kustomization.yaml'));
 
@@ -52,6 +53,7 @@ export class FakeCluster {
     for (const name of ['kube-root-ca.crt', 'lockwarden-dashboard', 'lockwarden-facts-03'])
       add('ConfigMap', name);
     add('ConfigMap', 'lockwarden-early-release-stopped.team');
+    add('ConfigMap', 'lockwarden-enforced');
     add('Event', 'lockwarden.1');
     add('Endpoints', 'lockwarden');
     add('Secret', 'lockwarden-certs');
@@ -61,7 +63,8 @@ export class FakeCluster {
     add('Secret', 'lockwarden-program-0', {
       labels: { 'app.kubernetes.io/part-of': 'lockwarden', 'app.kubernetes.io/component': 'program' },
     });
-    add('RoleBinding', 'lockwarden-suspended', {}, 'rbac.authorization.k8s.io/v1');
+    for (const name of ['lockwarden-suspended', 'lockwarden-suspended.team'])
+      add('RoleBinding', name, {}, 'rbac.authorization.k8s.io/v1');
     this.addWorkload(namespace, 'lockwarden');
     this.addFence('lockwarden-fence-team.orders', { 'lockwarden.dev/kept-by': 'lockwarden' });
     return this;
@@ -153,7 +156,7 @@ export class FakeCluster {
     if (url.pathname === '/apis')
       return { groups: [{ versions: versions.map((groupVersion) => ({ groupVersion })) }] };
     const [, apiVersion, namespace, plural, name] =
-      /^\/apis?\/(v1|[^/]+\/[^/]+)(?:\/namespaces\/([^/]+)(?=\/))?(?:\/([^/]+))?(?:\/([^/]+))?$/.exec(
+      /^\/apis?\/(v1|[^/]+\/[^/]+)(?:\/namespaces\/([^/]+)(?=\/))?(?:\/([^/]+))?(?:\/([^/]+))?(?:\/status)?$/.exec(
         url.pathname,
       )!;
     const served = all.filter((each) => each.apiVersion === apiVersion);
@@ -166,8 +169,10 @@ export class FakeCluster {
       .map((each) => ({ ...each, metadata: { ...each.metadata, resourceVersion: '1' } }));
     if (name === undefined) return { metadata: { resourceVersion: '1' }, items };
     const object = items.find(({ metadata }) => metadata.name === name);
-    if (object !== undefined && method === 'PATCH')
-      this.change(keyOf(object), (body as KubeObject).metadata!);
+    if (object !== undefined && method === 'PATCH') {
+      const { metadata = {}, ...rest } = body as KubeObject;
+      this.change(keyOf(object), metadata, rest);
+    }
     if (object !== undefined && method === 'DELETE') this.#delete(object, body);
     return object;
   }
