@@ -209,6 +209,9 @@ const edits: Readonly<Record<string, readonly Edit[]>> = {
   'ValidatingAdmissionPolicyBinding/lockwarden-stand-in': [
     onlyIf('include "lockwarden.isOn" (list . "stand-in")'),
   ],
+  'ValidatingAdmissionPolicy/lockwarden-mode': [
+    replacing(/(?<="')Deny(?='")/, () => '{{ include "lockwarden.enforcementFlag" . }}'),
+  ],
   Deployment: deployment,
   FlowSchema: [onlyIf('include "lockwarden.hasFlowControl" .')],
   PriorityLevelConfiguration: [onlyIf('include "lockwarden.hasFlowControl" .')],

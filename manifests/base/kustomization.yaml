@@ -8,6 +8,8 @@ sortOptions:
 resources:
   - namespace.yaml
   - ../crds
+  - keep-policies.yaml
+  - mode-warning.yaml
   - limits.yaml
   - service-account.yaml
   - role.yaml

@@ -62,6 +62,21 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     expect(comparable(await chartWith(setting))).toEqual(comparable(await objectsWith(components))),
   );
 
+  it.each([
+    [['--namespace=platform', 'auditOnly=true'], "'Audit'"],
+    [['--namespace=platform'], "'Deny'"],
+    [['auditOnly=true'], "'Deny'"],
+  ])(
+    'with %j, the warning about the label takes %s for the mode without it',
+    async (settings, expression) => {
+      const objects = await chartWith(...settings);
+      const policy = objects.find(
+        (each) => describeObject(each) === 'ValidatingAdmissionPolicy/lockwarden-mode',
+      );
+      expect(listAt(policy, 'spec', 'variables')).toContainEqual({ name: 'unlabelled', expression });
+    },
+  );
+
   it('addOns adds the policy of the component add-ons to the others', async () => {
     const specsIn = (objects: readonly JsonObject[]) =>
       ofKind(objects, 'ClusterLockPolicy').map((each) => [describeObject(each), each['spec']]);

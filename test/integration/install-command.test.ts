@@ -388,7 +388,8 @@ kubectl(...${JSON.stringify([cluster, ['create', '--validate=false'], [review]])
   });
 
   test('restores the policy of a component after the CRDs were deleted', async () => {
-    kubectl('delete crds -l app.kubernetes.io/part-of=lockwarden');
+    kubectl('delete validatingadmissionpolicybindings -l app.kubernetes.io/component=keep-policies');
+    await vi.waitFor(() => kubectl('delete crds -l app.kubernetes.io/part-of=lockwarden'), 30_000);
     expect(await install()).toContain('Restoring the policy of the component kube-system');
     expect(kubectl('get clusterlockpolicies -o=jsonpath={.items[*].metadata.name}')).toBe(
       'control-plane-guard',

@@ -146,13 +146,20 @@ function isRemoved(object: JsonObject): boolean {
   return nameOf(object) !== anchorName;
 }
 
-/** Deletes the objects in order. Some may have been deleted with their namespace already. */
-async function remove(objects: readonly JsonObject[]): Promise<void> {
+/**
+ * Deletes the objects in order. Some may have been deleted with their namespace already. CRDs that are kept go at a second try, and it
+ * resolves to their names.
+ */
+async function remove(objects: readonly JsonObject[]): Promise<readonly string[]> {
+  const kept: JsonObject[] = [];
   for (const object of objects.filter(isRemoved)) {
     const failure = await failureOf(applier.delete(object));
-    if (failure !== null && failure.kind !== 'not-found') throw failure;
+    if (failure?.message.includes('lockwarden-keep-policies') === true) kept.push(object);
+    else if (failure !== null && failure.kind !== 'not-found') throw failure;
     if (describeObject(object) === namespaceName) await emptyNamespace();
   }
+  for (const crd of kept) await vi.waitFor(() => applier.delete(crd), patience);
+  return kept.map(nameOf);
 }
 
 const collections = [
@@ -290,11 +297,14 @@ describe('in an emergency', () => {
 });
 
 // This comes last, because it leaves the API server with a frozen view of Leases.
-test('`kubectl delete -f` leaves nothing behind, and the next installation works', { timeout }, async () => {
+test('`kubectl delete -f` spares the CRDs once, and the next installation works', { timeout }, async () => {
   await apply(install);
   await untilUp();
   await vi.waitFor(async () => expect(await theft()).toContain('admission webhook'), patience);
-  await remove(install);
+  expect(await remove(install)).toEqual([
+    'clusterlockpolicies.lockwarden.dev',
+    'lockpolicies.lockwarden.dev',
+  ]);
   for (const anchor of install.filter((object) => !isRemoved(object))) await applier.delete(anchor);
   await expectNothingLeft();
   expect(await theft()).toBe('passed');

@@ -98,7 +98,15 @@ test('after the namespace was deleted', { timeout }, async () => {
 });
 
 test('after the CRDs were deleted', { timeout }, async () => {
-  await cluster.kubectl('delete', 'crds', '-l', 'app.kubernetes.io/part-of=lockwarden');
+  const deleteCrds = () => cluster.kubectl('delete', 'crds', '-l', 'app.kubernetes.io/part-of=lockwarden');
+  await expect(deleteCrds()).rejects.toThrow('lockwarden uninstall');
+  await cluster.kubectl(
+    'delete',
+    'validatingadmissionpolicybindings',
+    '-l',
+    'app.kubernetes.io/component=keep-policies',
+  );
+  await vi.waitFor(deleteCrds, { timeout: 30_000, interval: 1_000 });
   await follow(/CRDs/, 'lockwarden install');
   await failClosed();
   await expectRecovered();

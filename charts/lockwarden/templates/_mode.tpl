@@ -19,6 +19,15 @@ Audit
 {{- end -}}
 {{- end -}}
 
+{{- /* The enforcement that the replicas get as a flag or a variable. It counts while the namespace has no label. */ -}}
+{{- define "lockwarden.enforcementFlag" -}}
+{{- if include "lockwarden.ownsNamespace" . -}}
+{{- include "lockwarden.setting" (list . "enforcement") | default "Deny" -}}
+{{- else -}}
+{{- include "lockwarden.enforcement" . -}}
+{{- end -}}
+{{- end -}}
+
 {{- /*
 The namespace's label as KEY=VALUE, if it overrides the values. In a namespace of its own, the chart replaces the label under auditOnly, and
 otherwise removes only one that Helm has set.

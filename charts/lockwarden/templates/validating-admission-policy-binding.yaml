@@ -4,6 +4,33 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  labels:
+    app.kubernetes.io/component: keep-policies
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.11.0
+  name: lockwarden-keep-policies
+spec:
+  policyName: lockwarden-keep-policies
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.11.0
+  name: lockwarden-mode
+spec:
+  policyName: lockwarden-mode
+  validationActions:
+    - Warn
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   annotations:
     kubernetes.io/description: Turns on the limits for lockwarden's own ServiceAccount. Keep it for as long as lockwarden is installed.
   labels:
@@ -146,6 +173,21 @@ metadata:
   name: lockwarden-release-only
 spec:
   policyName: lockwarden-release-only
+  validationActions:
+    - Deny
+{{- end }}
+{{- if .Values.fences }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: keep-policies
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+  name: lockwarden-keep-fences
+spec:
+  policyName: lockwarden-keep-fences
   validationActions:
     - Deny
 {{- end }}

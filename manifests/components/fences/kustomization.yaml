@@ -4,7 +4,13 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - crd.yaml
+  - keep-fences.yaml
   - cluster-role.yaml
+replacements:
+  - source: { kind: ValidatingAdmissionPolicy, name: lockwarden-keep-policies, fieldPath: spec }
+    targets:
+      - select: { kind: ValidatingAdmissionPolicy, name: lockwarden-keep-fences }
+        fieldPaths: [spec]
 patches:
   - target: { kind: ClusterRoleBinding, name: lockwarden }
     patch: |
