@@ -1243,6 +1243,9 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  annotations:
+    kubernetes.io/description: Turns on the rejection of deletions of lockwarden's
+      CRDs.
   labels:
     app.kubernetes.io/component: keep-policies
     app.kubernetes.io/name: lockwarden
@@ -1299,6 +1302,9 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  annotations:
+    kubernetes.io/description: Turns on the warning about the label of lockwarden's
+      namespace.
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden

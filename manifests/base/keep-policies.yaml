@@ -37,6 +37,8 @@ metadata:
   name: lockwarden-keep-policies
   labels:
     app.kubernetes.io/component: keep-policies
+  annotations:
+    kubernetes.io/description: Turns on the rejection of deletions of lockwarden's CRDs.
 spec:
   policyName: lockwarden-keep-policies
   validationActions: [Deny]

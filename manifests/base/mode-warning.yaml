@@ -38,6 +38,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: lockwarden-mode
+  annotations:
+    kubernetes.io/description: Turns on the warning about the label of lockwarden's namespace.
 spec:
   policyName: lockwarden-mode
   validationActions: [Warn]

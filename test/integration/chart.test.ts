@@ -119,9 +119,9 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
   });
 
   it('describes each admission object', async () => {
-    const objects = await chartWith('failover=true,mutatingAnchor=true');
+    const objects = await chartWith('failover=true,fences=true,mutatingAnchor=true');
     const admission = objects.filter((each) => each['apiVersion'] === 'admissionregistration.k8s.io/v1');
-    expect(admission).toHaveLength(13);
+    expect(admission).toHaveLength(19);
     for (const each of admission)
       expect(objectAt(each, 'metadata', 'annotations')['kubernetes.io/description']).toMatch(/\w \w.*\.$/);
   });

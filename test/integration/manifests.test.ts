@@ -47,6 +47,8 @@ const addedObjects: Readonly<Record<string, readonly string[]>> = {
     'ClusterRole/lockwarden-fences',
     'ClusterRoleBinding/lockwarden-fences',
     'CustomResourceDefinition/lockfences.lockwarden.dev',
+    'ValidatingAdmissionPolicy/lockwarden-keep-fences',
+    'ValidatingAdmissionPolicyBinding/lockwarden-keep-fences',
   ],
   'mutating-anchor': [
     'MutatingAdmissionPolicy/lockwarden-anchor',

@@ -4,6 +4,8 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  annotations:
+    kubernetes.io/description: Turns on the rejection of deletions of lockwarden's CRDs.
   labels:
     app.kubernetes.io/component: keep-policies
     app.kubernetes.io/name: lockwarden
@@ -18,6 +20,8 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  annotations:
+    kubernetes.io/description: Turns on the warning about the label of lockwarden's namespace.
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
@@ -181,6 +185,8 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  annotations:
+    kubernetes.io/description: Turns on the rejection of deletions of lockwarden's CRDs.
   labels:
     app.kubernetes.io/component: keep-policies
     app.kubernetes.io/name: lockwarden

@@ -20,6 +20,8 @@ metadata:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/component: keep-policies
+  annotations:
+    kubernetes.io/description: Turns on the rejection of deletions of lockwarden's CRDs.
 spec:
   policyName: lockwarden-keep-fences
   validationActions: [Deny]

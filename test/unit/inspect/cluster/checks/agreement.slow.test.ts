@@ -251,7 +251,8 @@ it('the commands agree', async () => {
       ),
     ).toBe(isLockProtected);
     if (cluster.suspendedNamespace !== null) expect(status.protected).toBe(false);
-    if (status.protected) expect(shouldStatusFail(status.summary.causes, true)).toBe(false);
+    if (status.protected)
+      expect(shouldStatusFail(status.summary.causes, true)).toBe(status.switch === 'Missing');
     if (status.state !== 'Running') expect(shouldStatusFail(status.summary.causes, false)).toBe(true);
     if (cluster.isSuspended || cluster.suspendedNamespace === 'team')
       expect(row.ifHolderDies?.action).not.toBe('Release');
