@@ -19,6 +19,10 @@ spec:
   isCA: true
   commonName: lockwarden-ca
   secretName: lockwarden-ca
+  # Whoever reads one of the two keys in a backup could answer in lockwarden's place. After a restore, cert-manager issues new ones.
+  secretTemplate:
+    labels:
+      velero.io/exclude-from-backup: 'true'
   duration: 8760h # a year
   renewBefore: 2920h # a third of it
   privateKey:
@@ -49,6 +53,9 @@ metadata:
   namespace: lockwarden-system
 spec:
   secretName: lockwarden-tls
+  secretTemplate:
+    labels:
+      velero.io/exclude-from-backup: 'true'
   dnsNames:
     - lockwarden.lockwarden-system.svc # what API servers ask for
     - lockwarden.lockwarden-system.svc.cluster.local

@@ -89,9 +89,12 @@ export class CertificateRotator implements LeaderTask {
     const planned = planRotation({ ...facts, authority, request: rotationRequestIn(secret) });
     onPlan?.(planned);
     const action = planned.actions.find((each) => each.writes === 'secret');
-    if (action === undefined) return tickMs;
 
     try {
+      if (action === undefined) {
+        if (secret !== null) await store.addLabels(secret, term);
+        return tickMs;
+      }
       const before = authority.kind === 'state' ? authority.state : null;
       const after = await issuer.carryOut(action, before, { ...facts, cluster });
       await store.write(after, secret, term);

@@ -4,6 +4,7 @@ import { defaultRequestTimeoutMs } from '../kube-client/client.ts';
 import type { Secret } from '../kube-client/objects.ts';
 import { SingleObjectWatch, type SingleObjectWatchOptions } from '../kube-client/single-object-watch.ts';
 import type { ObjectLocation } from '../kube-client/paths.ts';
+import { labelsOf } from '../kube-client/resource.ts';
 import { secrets } from '../kube-client/resources.ts';
 import type { Term } from '../election/term.ts';
 import {
@@ -25,7 +26,13 @@ export const caSecretName = 'lockwarden-certs';
 export const rotateAnnotation = 'lockwarden.dev/rotate';
 /** The annotation with the `leaseTransitions` of the leader that wrote last. */
 const fenceAnnotation = 'lockwarden.dev/fence';
-const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'authority' };
+/** The labels of the CA Secret. A value that somebody else has given to one of them stays. */
+const labels = {
+  'app.kubernetes.io/managed-by': 'lockwarden',
+  'lockwarden.dev/component': 'authority',
+  // Whoever reads the CA's key in a backup could answer in lockwarden's place. After a restore, the leader makes a new CA.
+  'velero.io/exclude-from-backup': 'true',
+};
 
 export interface SecretWatchOptions extends Omit<SingleObjectWatchOptions, 'what'> {
   readonly namespace: string;
@@ -33,6 +40,8 @@ export interface SecretWatchOptions extends Omit<SingleObjectWatchOptions, 'what
 
 /** The part of a leader's term that a write of the Secret needs. */
 export type WriterTerm = Pick<Term, 'fence' | 'guard' | 'remainingMs'>;
+
+type SecretData = NonNullable<Secret['data']>;
 
 interface StoreOptions extends SecretWatchOptions {
   readonly isStandalone: boolean;
@@ -44,6 +53,8 @@ export class CaSecretStore implements LeafSource {
   /** The watch of the Secret. Null if lockwarden runs standalone, and keeps the Secret only in memory. */
   readonly #observed: SingleObjectWatch<Secret> | null;
   #inMemory: Secret | null = null;
+  /** The resourceVersion that was labelled last. If a mutating policy removes the label, the write changes nothing, and is not repeated. */
+  #labelledVersion: string | undefined = '';
   /** The last valid result of parsing. The Secret is consulted several times a second, and is costly to parse. */
   #lastValid: {
     readonly secret: Secret | null | undefined;
@@ -101,8 +112,24 @@ export class CaSecretStore implements LeafSource {
    *
    * @throws KubeError `conflict` or `already-exists` after a concurrent write
    */
-  async write(state: CaSecretState, before: Secret | null, term: WriterTerm): Promise<void> {
-    const body = secretFor(state, before, term.fence);
+  write(state: CaSecretState, before: Secret | null, term: WriterTerm): Promise<void> {
+    return this.#writeData(encodeCaSecretData(state, before?.data), before, term);
+  }
+
+  /**
+   * Adds the labels that a stored Secret lacks, such as one of an earlier release, and leaves its data as it is.
+   *
+   * @throws KubeError `conflict` after a concurrent write
+   */
+  async addLabels(before: Secret, term: WriterTerm): Promise<void> {
+    const hasAll = Object.keys(labels).every((key) => key in labelsOf(before));
+    if (hasAll || before.metadata?.resourceVersion === this.#labelledVersion) return;
+    await this.#writeData(before.data ?? {}, before, term);
+    this.#labelledVersion = before.metadata?.resourceVersion;
+  }
+
+  async #writeData(data: SecretData, before: Secret | null, term: WriterTerm): Promise<void> {
+    const body = secretFor(data, before, term.fence);
     term.guard();
     if (this.#observed === null) {
       this.#inMemory = body;
@@ -118,7 +145,7 @@ export class CaSecretStore implements LeafSource {
   }
 }
 
-function secretFor(state: CaSecretState, before: Secret | null, fence: number): Secret {
+function secretFor(data: SecretData, before: Secret | null, fence: number): Secret {
   const metadata = before?.metadata;
   return {
     apiVersion: 'v1',
@@ -126,7 +153,7 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
     // Not `kubernetes.io/tls`, which requires a leaf from the first write on. An existing Secret keeps its type, which is immutable.
     type: 'Opaque',
     ...before,
-    data: encodeCaSecretData(state, before?.data),
+    data,
     metadata: {
       name: caSecretName,
       ...metadata,

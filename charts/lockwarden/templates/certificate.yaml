@@ -22,6 +22,9 @@ spec:
     size: 256
   renewBefore: 2920h
   secretName: lockwarden-ca
+  secretTemplate:
+    labels:
+      velero.io/exclude-from-backup: "true"
   usages:
     - cert sign
 {{- end }}
@@ -48,6 +51,9 @@ spec:
     size: 256
   renewBefore: 240h
   secretName: lockwarden-tls
+  secretTemplate:
+    labels:
+      velero.io/exclude-from-backup: "true"
   usages:
     - digital signature
     - server auth

@@ -25,10 +25,21 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-function secret(request: string, data = encodeCaSecretData(first)): JsonObject {
+const backupLabel = 'velero.io/exclude-from-backup';
+const ofLastRelease = {
+  a: 'b',
+  'app.kubernetes.io/managed-by': 'lockwarden',
+  'lockwarden.dev/component': 'authority',
+};
+
+function secret(
+  request: string,
+  data = encodeCaSecretData(first),
+  labels: object = { ...ofLastRelease, [backupLabel]: 'true' },
+): JsonObject {
   const annotations = { 'lockwarden.dev/rotate': request };
   return {
-    metadata: { name: 'lockwarden-certs', resourceVersion: '7', labels: { a: 'b' }, annotations },
+    metadata: { name: 'lockwarden-certs', resourceVersion: '7', labels, annotations },
     data,
   };
 }
@@ -100,6 +111,7 @@ describe('the rotator', () => {
     const { method, url, body } = await acceptWrite();
     await idle();
     expect([method, url.pathname, body]).toMatchObject(['POST', collection, { type: 'Opaque' }]);
+    expect(body).toHaveProperty(['metadata', 'labels', backupLabel], 'true');
     expect([fencingTokenOf(null), fencingTokenOf(store.secret!)]).toEqual([-1, 3]);
     expect(store.authority(t0)).toMatchObject({ state: { cluster: 'here' } });
     expect([logger.lines, logger.fields]).toMatchObject([
@@ -110,11 +122,15 @@ describe('the rotator', () => {
 
   it('replaces the version that it read, keeps foreign fields, and drops its own stale keys', async () => {
     lead();
-    const before = secret('leaf:1', {
-      ...encodeCaSecretData(first),
-      'next-ca-cross.crt': 'b2xk',
-      theirs: 'eA==',
-    });
+    const before = secret(
+      'leaf:1',
+      {
+        ...encodeCaSecretData(first),
+        'next-ca-cross.crt': 'b2xk',
+        theirs: 'eA==',
+      },
+      { a: 'b' },
+    );
     await answerRead({ ...before, type: 'kubernetes.io/tls' });
     const { method, body } = await acceptWrite();
     expect([method, body]).toMatchObject([
@@ -126,6 +142,38 @@ describe('the rotator', () => {
       ...Object.keys(encodeCaSecretData(first)),
       'theirs',
     ]);
+  });
+
+  it('keeps a stored Secret out of backups at once, and leaves its data alone', async () => {
+    const { clock, idle, onStep } = lead();
+    const before = secret('', undefined, ofLastRelease);
+    await answerRead(before);
+    const { body } = await acceptWrite();
+    clock.advance(await idle());
+    await idle();
+    expect(objectAt(body, 'metadata')).toMatchObject({
+      resourceVersion: '7',
+      labels: { a: 'b', [backupLabel]: 'true' },
+    });
+    expect(objectAt(body, 'data')).toEqual(before['data']);
+    expect([server.waiting, onStep.mock.calls]).toEqual([0, []]);
+  });
+
+  it('lets an administrator keep the Secret in backups', async () => {
+    const { idle } = lead();
+    await answerRead(secret('', undefined, { ...ofLastRelease, [backupLabel]: 'false' }));
+    await idle();
+    expect(server.waiting).toBe(0);
+  });
+
+  it('does not repeat a label that a mutating policy removes', async () => {
+    const { clock, idle } = lead();
+    const before = secret('', undefined, ofLastRelease);
+    await answerRead(before);
+    (await server.next()).reply(200, before);
+    clock.advance(await idle());
+    await idle();
+    expect(server.waiting).toBe(0);
   });
 
   it('replaces the fence of an earlier term, and reports the read and the write', async () => {
