@@ -5,6 +5,7 @@ import { commonNameOf, type Certificate } from '../../certificates/certificate.t
 import type { RotationRequest } from '../../certificates/plan.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import { describeFailure, findBlockingFailure } from '../../webhook/replica/tasks.ts';
 import type { CertsFacts } from './facts.ts';
 import { quotedWords, shortFingerprint } from './words.ts';
 
@@ -30,6 +31,12 @@ export class RotationTracker {
    * @throws LockwardenError if another request has replaced this one before the leader handled it
    */
   update(facts: CertsFacts): RotationProgress {
+    const { done, waitsFor } = this.#progress(facts);
+    const cause = waitsFor === null ? null : causeOfWait(facts);
+    return { done, waitsFor: cause === null ? waitsFor : `${waitsFor}, but ${cause}` };
+  }
+
+  #progress(facts: CertsFacts): RotationProgress {
     const { state, request, leader, leading } = facts;
     const { what, token } = this.#request;
     if (state === null) return { done: [], waitsFor: 'an authority that can be used' };
@@ -91,6 +98,17 @@ function pendingReplicas({ alive }: CertsFacts, { leaf }: CaSecretState): string
 /** The progress while `step` is pending. Without a leader no step can happen, so the wait is then for a leader. */
 function progressWaitingFor({ leader }: CertsFacts, done: readonly string[], step: string): RotationProgress {
   return { done, waitsFor: leader?.leads === false ? 'a replica to become the leader' : step };
+}
+
+/** Says what holds a rotation up, as far as the replicas report it. The leader comes first, because it takes the steps. */
+function causeOfWait({ alive, staying, leading }: CertsFacts): string | null {
+  if (alive.length === 0) return 'no replica has reported lately';
+  const reports = leading !== null && alive.includes(leading) ? [leading, ...staying] : staying;
+  const failure = findBlockingFailure(
+    reports.flatMap(({ failures = [] }) => failures),
+    'calls',
+  );
+  return failure === undefined ? null : `\`${failure.replica}\` ${describeFailure(failure)}`;
 }
 
 export function rotationFailedError(message: string): LockwardenError {

@@ -54,6 +54,37 @@ describe('a rotation that was asked for', () => {
     expect(new RotationTracker(request).update(polls[3]!).waitsFor).toMatch(/b/);
   });
 
+  describe('that cannot go on', () => {
+    const waitWith = (reports: Parameters<typeof replicasOf>[0], held = prepared) =>
+      new RotationTracker(request).update(
+        certsFactsOf(installation({ secret: secretOf(held, 'authority:T'), replicas: replicasOf(reports) })),
+      ).waitsFor;
+    const failing = (task: string, replica = 'a') => ({
+      failures: [{ replica, task, reason: 'no answer within 10 s', cause: 'RequestFailed' }],
+    });
+
+    it.each([
+      [
+        'WebhookConfiguration',
+        prepared,
+        'every webhook entry to trust it, but `a` cannot keep the webhook configuration',
+      ],
+      ['Certificates', state, 'to handle the request, but `a` cannot keep the Secret with the certificates'],
+    ])('names the leader’s failure of %s before that of others', (task, held, text) =>
+      expect(waitWith({ b: failing('Election', 'b'), a: failing(task) }, held)).toContain(
+        `${text}: no answer within 10 s`,
+      ),
+    );
+
+    it('names no failure that does not hold a rotation up', () =>
+      expect(waitWith({ a: failing('Summary') })).toBe('every webhook entry to trust it'));
+
+    it('says that the replicas are silent, and repeats no old report', () =>
+      expect(waitWith({ a: { ...failing('Certificates'), agoMs: 3_600_000 } })).toMatch(
+        /but no replica has reported lately$/,
+      ));
+  });
+
   it('is replaced by a later request, and says so', () => {
     const later = certsFactsOf(installation({ secret: secretOf(state, 'leaf:another') }));
     expect(() => new RotationTracker(request).update(later)).toThrow('another request replaced');
