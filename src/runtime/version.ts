@@ -1,5 +1,5 @@
 /** Finds the version of the lockwarden package, and the paths of the files that ship with it. */
-import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
 /**
@@ -12,8 +12,9 @@ export function packageFilePath(path: string): string {
   return fileURLToPath(new URL(`${root}/${path}`, import.meta.url));
 }
 
+/** Loads package.json as a module, because the program from Secrets has its files only in memory. */
 export function ownVersion(): string {
-  const manifest: unknown = JSON.parse(readFileSync(packageFilePath('package.json'), 'utf8'));
+  const manifest: unknown = createRequire(import.meta.url)(`${root}/package.json`);
   const isManifest = typeof manifest === 'object' && manifest !== null && 'version' in manifest;
   return isManifest && typeof manifest.version === 'string' ? manifest.version : 'unknown';
 }

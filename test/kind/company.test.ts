@@ -106,9 +106,7 @@ describe('in a company', { tags: 'trial' }, () => {
     await shell(readmeBlock('lockwarden install --print'));
     await shell('lockwarden install --no-audit-only && lockwarden status --wait --enforcing');
     const names = '-o=jsonpath={.items[*].spec.initContainers[*].name}';
-    expect(await shell(`kubectl -n ${ownNamespace} get pods -l ${replicaSelector} ${names}`)).toBe(
-      'unpack unpack',
-    );
+    expect(await shell(`kubectl -n ${ownNamespace} get pods -l ${replicaSelector} ${names}`)).toBe('');
     expect(await shell(theft, 1)).toContain('denied the request');
   });
 

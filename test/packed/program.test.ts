@@ -2,15 +2,14 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
 import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished } from 'vitest';
 
-import { programPatch } from '../../src/commands/install/pods.ts';
-import { secretOf } from '../../src/commands/install/program.ts';
+import type { Program } from '../../src/commands/install/program.ts';
 import { shippedProgram } from '../../src/commands/install/shipped.ts';
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
@@ -21,37 +20,30 @@ import { buildProgram } from '../../tools/image/program.ts';
 import { createOwnNamespace } from '../integration/support/replica-set.ts';
 import { onAnyPort } from '../integration/support/serve-process.ts';
 import { read, root } from '../project/style/tree.ts';
+import { mountProgram } from '../support/commands/program-volume.ts';
 import { run, type ExitResult } from './support.ts';
 
 let folder: string;
-/** What a pod has in `/app` after its init container has unpacked the Secrets. */
-let unpacked: string;
+let volume: string;
+let program: Program;
+/** The arguments of `node` in a pod that gets the program from Secrets. */
+let fromSecrets: readonly string[];
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-program-'));
   await buildProgram(folder);
-  unpacked = await unpackSecrets();
+  volume = await mkdtemp(join(tmpdir(), 'lockwarden-pod-'));
+  program = shippedProgram();
+  fromSecrets = mountProgram(program, volume);
 });
 
-async function unpackSecrets(): Promise<string> {
-  const pod = await mkdtemp(join(tmpdir(), 'lockwarden-pod-'));
-  const program = shippedProgram();
-  await mkdir(join(pod, 'program'));
-  for (const part of program.parts)
-    await writeFile(join(pod, 'program', part.key), secretOf(part, 'own').data![part.key]!, 'base64');
-  const [, ...args] = programPatch(null, program).spec!.template!.spec!.initContainers![0]!.command!;
-  const inPod = args.map((word) => (word.startsWith('/') ? join(pod, word) : word));
-  expect(await run(process.execPath, inPod, pod)).toMatchObject({ code: 0 });
-  return join(pod, 'app');
-}
-
-afterAll(() => Promise.all([folder, dirname(unpacked)].map((each) => rm(each, { recursive: true }))));
+afterAll(() => Promise.all([folder, volume].map((each) => rm(each, { recursive: true }))));
 
 /** The arguments of `node` in the image's entry point, with `/app` replaced by the local folder. */
-function nodeArgs(app = folder): string[] {
+function nodeArgs(): string[] {
   return entrypointOf(ownDockerfile())
     .slice(1)
-    .map((word) => word.replace(/^\/app\b/, app));
+    .map((word) => word.replace(/^\/app\b/, folder));
 }
 
 function lockwarden(...args: string[]): Promise<ExitResult> {
@@ -142,19 +134,18 @@ describe('the program of the image', () => {
 
 describe('the program in the Secrets', () => {
   it('knows its version, and says where the other commands are', async () => {
-    const inPod = (...args: string[]) => run(process.execPath, [...nodeArgs(unpacked), ...args], unpacked);
+    const inPod = (...args: string[]) => run(process.execPath, [...fromSecrets, ...args], volume);
     expect(await inPod('--version')).toMatchObject(await lockwarden('--version'));
     const { code, stderr } = await inPod('status');
     expect(stderr).toContain('Run the other commands outside the pod.');
     expect(code).toBe(2);
   });
 
-  it('has the licences of its libraries, and neither the demo nor the installer', async () => {
-    const texts = globSync(join(unpacked, 'bin/*')).map((path) => readFile(path, 'utf8'));
-    const code = (await Promise.all(texts)).join();
+  it('has the licences of its libraries, and neither the demo nor the installer', () => {
+    const code = Buffer.concat(program.parts.map(({ content }) => content)).toString();
     const words = ['PrematureTakeover', 'micromamba', 'lockwarden-program-'];
     expect(words.filter((word) => code.includes(word))).toEqual(['PrematureTakeover']);
-    expect(await readFile(join(unpacked, 'THIRD_PARTY_LICENSES'), 'utf8')).toMatch(/^express \d/m);
+    expect((JSON.parse(code) as Record<string, string>)['THIRD_PARTY_LICENSES']).toMatch(/^express \d/m);
   });
 });
 
@@ -165,8 +156,8 @@ describe('each of the two programs', () => {
       const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
       await createOwnNamespace(client);
       client.close();
-      for (const app of [folder, unpacked]) {
-        const args = [...nodeArgs(app), 'serve', `--kubeconfig=${plane.kubeconfig}`, ...onAnyPort];
+      for (const start of [nodeArgs(), fromSecrets]) {
+        const args = [...start, 'serve', `--kubeconfig=${plane.kubeconfig}`, ...onAnyPort];
         const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
         if (child.pid !== undefined) killProcessOnExit(child.pid);
         const ended = once(child, 'exit');
@@ -203,10 +194,10 @@ describe.runIf(canUnshare)('each of the two programs, as the first process of a 
   afterAll(() => plane.stop());
 
   /** Runs a replica after the script `preload`. Resolves to its exit code, or to `joined` as soon as it joins the election. */
-  async function outcomeAfter(preload: string, app: string): Promise<unknown> {
+  async function outcomeAfter(preload: string, start: readonly string[]): Promise<unknown> {
     const node = [process.execPath, `--import=data:text/javascript,${encodeURIComponent(preload)}`];
     const flags = [`--kubeconfig=${plane.kubeconfig}`, '--leader-elect', '--shutdown-grace-period=200ms'];
-    const command = [...node, ...nodeArgs(app), 'serve', ...flags, ...onAnyPort];
+    const command = [...node, ...start, 'serve', ...flags, ...onAnyPort];
     const child = spawn('unshare', [...asFirstProcess, ...command], { stdio: ['ignore', 'pipe', 'ignore'] });
     onTestFinished(() => void child.kill('SIGKILL'));
     const ended = once(child, 'exit');
@@ -217,8 +208,10 @@ describe.runIf(canUnshare)('each of the two programs, as the first process of a 
   }
 
   const terminate = "process.kill(process.pid, 'SIGTERM')";
+  // Only the replica's code imports TLS. The loader of the Secrets answers for the program's own files before this hook is asked.
   const whileLoadingServe = `import { registerHooks } from 'node:module';
-    registerHooks({ load(url, context, next) { if (url.includes('/bin/serve-')) ${terminate}; return next(url, context); } });`;
+    let isSent = false;
+    registerHooks({ resolve(name, context, next) { if (name === 'node:tls' && !isSent) isSent = ${terminate}; return next(name, context); } });`;
   // The signal waits in a queue until the replica has begun to start.
   const onceListening = `process.on('newListener', (name) => name === 'SIGTERM' && queueMicrotask(() => ${terminate}));`;
 
@@ -228,6 +221,7 @@ describe.runIf(canUnshare)('each of the two programs, as the first process of a 
     ['ends at a SIGTERM that is queued when it starts', onceListening, 0],
     ['joins the election without a signal', '', 'joined'],
   ])('%s', async (_, preload, expected) => {
-    for (const app of [folder, unpacked]) expect(await outcomeAfter(preload, app), app).toBe(expected);
+    for (const start of [nodeArgs(), fromSecrets])
+      expect(await outcomeAfter(preload, start), start.at(-1)).toBe(expected);
   });
 });

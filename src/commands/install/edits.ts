@@ -28,7 +28,7 @@ export interface Edit {
 const editable = [
   /^spec\.(?:replicas|strategy|ingress|egress|policyTypes)$/,
   /^pod\.(?:affinity|tolerations|topologySpreadConstraints|priorityClassName|nodeSelector\..+)$/,
-  /^pod\.\w+\[(?:lockwarden|unpack)\]\.resources\.\w+\..+$/,
+  /^pod\.containers\[lockwarden\]\.resources\.\w+\..+$/,
   /^pod\.containers\[lockwarden\]\.(?:args|envFrom|env\[.+\])$/,
 ];
 
@@ -36,8 +36,9 @@ const editable = [
 const repaired = [
   /^spec\.podSelector$/,
   /^pod\.(?:securityContext|host(?:Network|PID|IPC)|shareProcessNamespace|imagePullSecrets)$/,
-  /^pod\.(?:volumes\[(?:app|program)\]|nodeSelector\.kubernetes\.io\/os)$/,
-  /^pod\.initContainers\[unpack\]\.(?!resources)/,
+  /^pod\.(?:volumes\[code\]|nodeSelector\.kubernetes\.io\/os)$/,
+  // The pods of 0.10.0 have these. `kubectl apply` can leave them behind, so the recorded defaults may not name them.
+  /^pod\.(?:initContainers\[unpack\]|volumes\[(?:app|program)\])$/,
   /^pod\.containers\[lockwarden\]\.(?:command|securityContext|ports|\w+Probe|volumeMounts\[\/app(?:\/.*)?\])$/,
   /^pod\.containers\[lockwarden\]\.env\[(?:POD_NAME|POD_NAMESPACE|LOCKWARDEN_(?:HEALTH_)?PORT)\]$/,
 ];
@@ -71,10 +72,9 @@ export function describeEdit({ path, value, wanted }: Edit): string {
   return `${path} is ${shown(value)} (default: ${shown(wanted)})`;
 }
 
-function isRepaired({ live, wanted }: Versions, path: string): boolean {
+function isRepaired({ live }: Versions, path: string): boolean {
   // An edit to zero replicas is undone, because whoever installs wants lockwarden to run.
   if (path === 'spec.replicas') return live === 0;
-  if (path === 'pod.initContainers[unpack]') return wanted === undefined;
   return repaired.some((each) => each.test(path));
 }
 

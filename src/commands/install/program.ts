@@ -1,6 +1,7 @@
 /** Packs lockwarden's bundled code into Secrets, so that pods can run it on a plain image of Node, without an image of its own. Pure. */
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { programSecretPrefix } from '../../inspect/cluster/snapshot/program-secrets.ts';
 import type { Secret } from '../../kube-client/objects.ts';
 
 /** How the Dockerfile runs the program. */
@@ -44,7 +45,7 @@ export function packProgram(files: Readonly<Record<string, string>>, runtime: Ru
   const whole = Buffer.from(JSON.stringify(files));
   const digest = createHash('sha256').update(whole).digest('hex');
   const parts = Array.from({ length: Math.ceil(whole.length / partBytes) }, (_, index) => {
-    const key = `lockwarden-program-${digest.slice(0, 12)}-${String(index).padStart(2, '0')}`;
+    const key = `${programSecretPrefix}${digest.slice(0, 12)}-${String(index).padStart(2, '0')}`;
     return { key, name: key, content: whole.subarray(index * partBytes, (index + 1) * partBytes) };
   });
   return { digest, parts, runtime };

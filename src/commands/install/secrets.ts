@@ -1,5 +1,5 @@
 /** Stores a program in the cluster, and removes those that nothing needs. */
-import { programSecretsOf } from '../../inspect/cluster/reading/rollout.ts';
+import { programSecretsOf } from '../../inspect/cluster/snapshot/program-secrets.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { list } from '../../kube-client/list.ts';

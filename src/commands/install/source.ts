@@ -1,6 +1,7 @@
 /** Chooses what the pods run: an image of lockwarden, or this command's program on an image of Node. Pure. */
 import { parseJson, textAt } from '../../core/locks/json.ts';
 import { defaultImageKey } from '../../inspect/cluster/snapshot/mode-source.ts';
+import { programSecretsOf } from '../../inspect/cluster/snapshot/program-secrets.ts';
 import { placeholderRepository } from '../../inspect/cluster/checks/no-image.ts';
 import type { Container, Deployment } from '../../kube-client/objects.ts';
 import { lastAppliedKey } from '../../core/last-applied.ts';
@@ -23,8 +24,6 @@ export function imageIn(manifests: string): ShippedImage {
   const image = /^ +image: (\S+)/m.exec(manifests)?.[1] ?? placeholderRepository;
   return { image, isPublished: repositoryOf(image) !== placeholderRepository };
 }
-
-export const unpackerName = 'unpack';
 
 /**
  * Chooses the source for a run without `--image` and `--node-image`: it keeps the user's earlier choice, or else takes this version's
@@ -50,7 +49,7 @@ function sourceIn(deployment: Deployment | null, shipped: ShippedImage): Source 
   if (deployment === null) return fresh;
   const installersImage = deployment.metadata?.annotations?.[defaultImageKey];
   const image = askedImageOf(deployment, installersImage);
-  if (deployment.spec?.template?.spec?.initContainers?.some(({ name }) => name === unpackerName) === true)
+  if (programSecretsOf(deployment).length > 0)
     return { kind: 'program', image: image === installersImage ? null : image };
   if (installersImage !== undefined) return image === installersImage ? fresh : { kind: 'image', image };
   if (repositoryOf(image) === repositoryOf(shipped.image)) return fresh;

@@ -93,7 +93,7 @@ export class KindCluster {
 
   /** Drains a node, and resolves once the replicas are ready on the others. */
   async drain(node: string): Promise<void> {
-    const flags = ['--ignore-daemonsets', '--delete-emptydir-data', '--force', '--timeout=10m'];
+    const flags = ['--ignore-daemonsets', '--force', '--timeout=10m'];
     await this.kubectl('drain', node, ...flags);
     await this.untilRolledOut();
   }

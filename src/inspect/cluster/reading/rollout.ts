@@ -1,7 +1,7 @@
 /** Reads why lockwarden's own pods do not start. */
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { list, listWithoutPaging } from '../../../kube-client/list.ts';
-import type { Deployment, ReplicaSet, CoreEvent } from '../../../kube-client/objects.ts';
+import type { Deployment, CoreEvent } from '../../../kube-client/objects.ts';
 import { get } from '../../../kube-client/requests.ts';
 import { coreEvents, pods, replicaSets, secrets } from '../../../kube-client/resources.ts';
 import { objectAt, textAt } from '../../../core/locks/json.ts';
@@ -9,6 +9,7 @@ import { replicaSelector } from '../../../webhook/replica/names.ts';
 import { inlineStep } from '../../../text/print/advice.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';
 import type { NoPods, HealthObjects } from '../snapshot/own-objects.ts';
+import { programSecretsOf } from '../snapshot/program-secrets.ts';
 import { rejectionOfPods, obstacleOfPod, type Obstacle } from '../checks/pod-obstacles.ts';
 import { deploymentPlace } from './installation.ts';
 
@@ -25,14 +26,6 @@ export interface Progress {
 /** LIMIT: an installation creates the Deployment last, within seconds of the empty webhook configuration. */
 const installingMsMax = 30_000;
 const revisionKey = 'deployment.kubernetes.io/revision';
-
-/** The names of the Secrets from which the pods get their program. Empty if they get it from an image. */
-export function programSecretsOf({ spec }: Deployment | ReplicaSet): readonly string[] {
-  return (spec?.template?.spec?.volumes ?? [])
-    .filter(({ name }) => name === 'program')
-    .flatMap(({ projected }) => projected?.sources ?? [])
-    .flatMap(({ secret }) => secret?.name ?? []);
-}
 
 /**
  * Reads why lockwarden has no pods, and will get none. Null if it may have some, or runs outside the cluster.

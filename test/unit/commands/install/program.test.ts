@@ -1,59 +1,75 @@
-/** Runs the init container's own command on the content of the Secrets. */
+/** Runs the pod's own command on the content of the Secrets. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { programPatch } from '../../../../src/commands/install/pods.ts';
-import { holdsPart, packProgram, secretOf } from '../../../../src/commands/install/program.ts';
+import { holdsPart, packProgram } from '../../../../src/commands/install/program.ts';
+import { mountProgram } from '../../../support/commands/program-volume.ts';
 
-const files = { 'bin/main.js': '“é”\n'.repeat(150_000), LICENSE: 'text' };
-const program = packProgram(files, { base: 'node', command: [], env: {} });
+const files = {
+  'bin/main.js': `import { createRequire } from 'node:module';
+    const require = createRequire(import.meta.url);
+    const { text } = await import('./long.js');
+    try { require('optional'); } catch {}
+    console.log(text.length, text.at(-2), require('../package.json').version, ...process.argv.slice(2));`,
+  'bin/long.js': `export const text = '${'“é”'.repeat(150_000)}';`,
+  'package.json': '{"version":"1.2.3"}',
+};
+const program = packProgram(files, { base: 'node', command: ['node', '/app/bin/main.js'], env: {} });
+const printed = '450000 é 1.2.3 serve --version\n';
 
-function unpack(alter: (volume: string) => void = () => undefined, nodeFlags: readonly string[] = []) {
-  const folder = mkdtempSync(join(tmpdir(), 'lockwarden-unpack-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const volume = join(folder, 'program');
-  const app = join(folder, 'app');
-  // The kubelet keeps folders of its own in a volume.
-  mkdirSync(join(volume, '..data'), { recursive: true });
-  for (const part of program.parts)
-    for (const [key, value] of Object.entries(secretOf(part, 'own').data ?? {}))
-      writeFileSync(join(volume, key), Buffer.from(value ?? '', 'base64'));
+function runPod(alter: (volume: string) => void = () => undefined, nodeFlags: readonly string[] = []) {
+  const volume = mkdtempSync(join(tmpdir(), 'lockwarden-volume-'));
+  onTestFinished(() => rmSync(volume, { recursive: true }));
+  const args = mountProgram(program, volume);
   alter(volume);
-  const [, ...args] = programPatch(null, program).spec!.template!.spec!.initContainers![0]!.command!;
-  const { status, stderr } = spawnSync(process.execPath, [...nodeFlags, ...args.slice(0, -2), volume, app], {
-    encoding: 'utf8',
-  });
-  return { status, stderr, app };
+  return spawnSync(process.execPath, [...nodeFlags, ...args, 'serve', '--version'], { encoding: 'utf8' });
 }
 
 describe('a program in Secrets', () => {
   const last = program.parts.at(-1)!;
 
-  it('is unpacked to the same files', () => {
-    const { status, app } = unpack();
-    expect([status, program.parts.length]).toEqual([0, 4]);
-    for (const [name, text] of Object.entries(files))
-      expect(readFileSync(join(app, name), 'utf8')).toBe(text);
+  it('runs from its parts, with the container’s arguments', () => {
+    expect(runPod()).toMatchObject({ status: 0, stdout: printed, stderr: '' });
+    expect(program.parts).toHaveLength(4);
+  });
+
+  it('needs no volume that would stop a drain', () => {
+    const { volumes } = programPatch(null, program).spec!.template!.spec!;
+    expect(volumes!.map(Object.keys)).toEqual([['name', 'projected']]);
   });
 
   it.each([
-    ['other content', gzipSync(last.content.toString('latin1').replace('text', 'evil'))],
+    [
+      'other content',
+      gzipSync(Buffer.from(last.content.toString('latin1').replace('1.2.3', '6.6.6'), 'latin1')),
+    ],
     ['a part that cannot be read', Buffer.from('junk')],
-  ])('is not unpacked with %s, and is stored again', (_, bytes) => {
-    const { status, stderr, app } = unpack((volume) => writeFileSync(join(volume, last.name), bytes));
-    expect([status, existsSync(app)]).toEqual([1, false]);
+  ])('does not run with %s, and is stored again', (_, bytes) => {
+    const { status, stdout, stderr } = runPod((volume) => writeFileSync(join(volume, last.name), bytes));
+    expect([status, stdout]).toEqual([1, '']);
     expect(stderr).toContain('was altered');
     expect(holdsPart({ data: { [last.name]: bytes.toString('base64') } }, last)).toBe(false);
   });
 
-  it('is not unpacked on an older Node, and names the flag for another image', () => {
+  it('loads no file of the volume that the digest does not cover', () => {
+    const { stdout, stderr } = runPod((volume) => {
+      // gunzip ignores whatever follows a zero byte after the last part.
+      appendFileSync(join(volume, last.name), Buffer.alloc(1));
+      writeFileSync(join(volume, 'package.json'), '{"name":"optional","exports":"./.more.cjs"}');
+      writeFileSync(join(volume, '.more.cjs'), 'console.log("unchecked")');
+    });
+    expect([stdout, stderr]).toEqual([printed, '']);
+  });
+
+  it('does not run on an older Node, and names the flag for another image', () => {
     const olderNode =
       "data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.1.0' })";
-    const { status, stderr, app } = unpack(undefined, ['--import', olderNode]);
-    expect([status, existsSync(app)]).toEqual([1, false]);
+    const { status, stdout, stderr } = runPod(undefined, ['--import', olderNode]);
+    expect([status, stdout]).toEqual([1, '']);
     expect(stderr).toMatch(/needs Node 26 or later.*--node-image/);
   });
 
