@@ -182,6 +182,35 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     ]);
   });
 
+  test('changes nothing if a version would be skipped, or would change together with a component', async () => {
+    kubectl('label deployment lockwarden --overwrite app.kubernetes.io/version=0.9.0');
+    await expect(install()).rejects.toThrow('upgrade from 0.9.0 to 0.10.0 first');
+    kubectl('label deployment lockwarden --overwrite app.kubernetes.io/version=0.10.0');
+    const before = await deployment();
+    await expect(install({ component: ['ha'] })).rejects.toThrow('would also change the version');
+    await expect(install({ auditOnly: false })).rejects.toThrow('would also change the version');
+    expect([await deployment(), enforcement()]).toEqual([before, 'Audit']);
+  });
+
+  test('names an upgrade step before it applies anything, and only while the cluster needs it', async () => {
+    kubectl('create role lockwarden-on-call --verb=get,create --resource=rolebindings');
+    expect(await install()).toMatch(/^Upgrade step: apply manifests\/examples\/on-call.*^Applying/ms);
+    kubectl('delete role lockwarden-on-call');
+    expect(await install()).not.toContain('Upgrade step');
+  });
+
+  test('removes the init container and the emptyDir of earlier pods, whoever has left them', async () => {
+    const before = await podOf();
+    const volumes = [{ name: 'app', emptyDir: {} }];
+    const initContainers = [
+      { name: 'unpack', image: 'node', volumeMounts: [{ name: 'app', mountPath: '/app' }] },
+    ];
+    const left = { spec: { template: { spec: { initContainers, volumes } } } };
+    kubectl(`patch deployment lockwarden -p ${JSON.stringify(left)}`);
+    await install();
+    expect(await podOf()).toEqual(before);
+  });
+
   test('makes the pods decline injection, and keeps a mesh that was asked for', async () => {
     const { spec } = await deployment();
     const earlier = { ...spec!.selector!.matchLabels, 'sidecar.istio.io/inject': 'true' };
@@ -449,13 +478,14 @@ kubectl(...${JSON.stringify([cluster, ['create', '--validate=false'], [review]])
     kubectl(`annotate deployment lockwarden ${key}-`);
   });
 
-  test('keeps the components of printed manifests after the Deployment was deleted', async () => {
+  test('keeps the components and the image of printed manifests after the Deployment was deleted', async () => {
     const component = ['add-ons', 'ha', 'leases-only'];
-    kubectl('apply -f -', await install({ print: true, findsOwnNamespace: false, component }));
+    const { nodeImage } = first;
+    kubectl('apply -f -', await install({ print: true, findsOwnNamespace: false, component, nodeImage }));
     kubectl('delete deployment lockwarden');
     const text = await install();
     expect(text).toContain('Components: add-ons, ha, leases-only\n');
-    expect(text).toContain('the former image is not known');
+    expect(text).toContain(`Image: ${nodeImage},`);
     expect(text).not.toContain('permissions');
   });
 

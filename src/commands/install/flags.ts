@@ -20,12 +20,14 @@ lockwarden’s program from Secrets.
 To upgrade or repair, run it without flags: it keeps the namespace, the components, the image and audit-only. A repeated --audit-only
 ends the rejections. If the namespace was deleted, it needs --audit-only or --no-audit-only.
 
+It names the upgrade steps that this cluster needs. A run that changes the version cannot also change a component or the mode.
+
 With --print, it keeps nothing. Name your components and your image each time, and leave out --audit-only once you enforce.
 
 Exit codes:
   0  an API server calls lockwarden
   1  no API server calls it, or another tool manages the installation
-  2  wrong usage, or it cannot know the components, or whether the cluster enforced`;
+  2  wrong usage, a step must come first, or it cannot know the components, or whether the cluster enforced`;
 
 /** The flags that `npm run deploy` has too. */
 export function withSharedFlags<T extends Command>(command: T): T {

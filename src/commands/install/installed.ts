@@ -1,6 +1,7 @@
 /** Reads the installation that a cluster already has, and checks that the cluster can take the new one. */
 import { lockFenceResource } from '../../features/fences/api.ts';
 import { declaredComponentsIn, isBindingOf } from '../../inspect/cluster/snapshot/declared-components.ts';
+import { installedVersionOf } from '../../inspect/cluster/snapshot/health/outdated-replicas.ts';
 import { ownBindingLocation } from '../../inspect/cluster/reading/own-namespace.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
@@ -23,6 +24,8 @@ import { serviceNamespaceOf } from '../../inspect/cluster/snapshot/own-objects.t
 
 /** What a cluster has of an earlier installation. */
 export interface Installed {
+  /** Null if nothing is installed, or no object tells. */
+  readonly version: string | null;
   /** The value of the enforcement label on lockwarden's namespace. */
   readonly enforcement: string | null;
   readonly deployment: Deployment | null;
@@ -49,6 +52,7 @@ interface Lost {
 }
 
 export const nothingInstalled: Installed = {
+  version: null,
   enforcement: null,
   deployment: null,
   record: null,
@@ -104,7 +108,9 @@ export async function readInstalled(
     image: hasClusterObjects && record === null && deployment === null,
     kinds,
   };
-  return { enforcement, deployment, record, declared: declared ?? [], components, lost };
+  // The Deployment comes first, because an interrupted run may have written only the ClusterRoleBinding.
+  const version = installedVersionOf(deployment, isBindingOf(binding, namespace) ? binding : null) || null;
+  return { version, enforcement, deployment, record, declared: declared ?? [], components, lost };
 }
 
 /** The folders of the declared components, or null if they are not known. Those of a later version are left out. */
