@@ -16,8 +16,18 @@ const matching = (pattern: string) => ({ ...text, pattern });
 
 // A list or map may be null, because `tolerations:` without entries is. Helm drops a null only if values.yaml has a default for it.
 const listOf = (items: object) => ({ type: ['array', 'null'], items });
-const mapOf = (values: object | boolean) => ({ type: ['object', 'null'], additionalProperties: values });
-const fields = (properties: object) => ({ ...mapOf(false), properties });
+const anyMap = { type: ['object', 'null'] };
+const fields = (properties: object) => ({ ...anyMap, additionalProperties: false, properties });
+
+/** The values whose names no other chart, label or field of Kubernetes is likely to have. Anywhere but at the top, they are misplaced. */
+export const ownValueNames = ['auditOnly', 'addOns', 'leasesOnly', 'clientCa', 'readApi', 'mutatingAnchor'];
+
+/** A map with keys of the user's choice. A value of the chart that is indented too far would become such a key. */
+const mapOf = (values: object | boolean) => ({
+  ...anyMap,
+  additionalProperties: values,
+  properties: Object.fromEntries(ownValueNames.map((name) => [name, false])),
+});
 
 const labelled = fields({ enabled: flag, labels: mapOf(scalar) });
 
@@ -55,7 +65,12 @@ export const valuesSchema = {
       digest: matching('^(sha256:[0-9a-f]{64})?$'),
       pullPolicy: { enum: ['Always', 'IfNotPresent', 'Never'] },
     }),
-    env: { ...mapOf(scalar), propertyNames: { pattern: '^[A-Z][A-Z0-9_]*$' } },
+    env: {
+      ...mapOf(scalar),
+      propertyNames: { pattern: '^[A-Z][A-Z0-9_]*$' },
+      // Replicas have no such setting, and would enforce.
+      properties: { AUDIT_ONLY: false, LOCKWARDEN_AUDIT_ONLY: false },
+    },
     imagePullSecrets: listOf(object),
     nodeSelector: mapOf(text),
     tolerations: listOf(object),
@@ -77,7 +92,7 @@ export const valuesSchema = {
     readApi: flag,
     serviceMonitor: { anyOf: [flag, labelled] },
     mutatingAnchor: flag,
-    global: { ...mapOf(true), properties: { imageRegistry: { type: ['string', 'null'] } } },
+    global: { ...anyMap, properties: { imageRegistry: { type: ['string', 'null'] } } },
     namespaceOverride: matching('^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$'),
     replicaCount: { type: ['integer', 'null'], minimum: 0 },
     resources: fields({ requests: mapOf(true), limits: mapOf(true), claims: listOf({}) }),
@@ -88,7 +103,7 @@ export const valuesSchema = {
     topologySpreadConstraints: listOf(object),
     extraArgs: listOf(text),
     policies: listOf(policy),
-    crds: fields({ enabled: flag, global: mapOf(true) }),
+    crds: fields({ enabled: flag, global: anyMap }),
     networkPolicy: fields({
       enabled: flag,
       apiServerPorts: { ...listOf({ type: 'integer', minimum: 1, maximum: 65_535 }), minItems: 1 },
@@ -99,3 +114,8 @@ export const valuesSchema = {
     enabled: { ...flag, description: 'For the condition of a parent chart.' },
   },
 };
+
+/** The values that do nothing under `global`. The chart does read `global.imagePullSecrets`, and ignores `enabled` everywhere. */
+export const localValueNames = Object.keys(valuesSchema.properties).filter(
+  (name) => !['global', 'imagePullSecrets', 'enabled'].includes(name),
+);

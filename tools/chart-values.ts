@@ -5,6 +5,7 @@
  * that the earlier chart did not have.
  */
 import { componentKeyPrefix } from '../src/inspect/cluster/snapshot/declared-components.ts';
+import { localValueNames, ownValueNames } from './chart-schema.ts';
 
 type Edit = (text: string) => string;
 
@@ -23,6 +24,10 @@ function replacing(pattern: RegExp, replacement: (found: string) => string): Edi
     if (!pattern.test(text)) throw new Error(`the chart finds no ${String(pattern)} in:\n${text}`);
     return text.replace(pattern, replacement);
   };
+}
+
+function listOf(names: readonly string[]): string {
+  return `(splitList " " "${names.join(' ')}")`;
 }
 
 function onlyIf(condition: string): Edit {
@@ -115,6 +120,7 @@ ${found}`,
     /^ {10}env:\n/m,
     (found) => `{{- include "lockwarden.checkMode" . }}
 {{- include "lockwarden.checkSettings" . }}
+{{- include "lockwarden.checkGlobals" (list . ${listOf(localValueNames)} ${listOf(ownValueNames)}) }}
 {{- if and .Values.auditOnly (not (include "lockwarden.ownsNamespace" .)) }}
             - --enforcement=Audit
 {{- end }}

@@ -175,20 +175,47 @@ describe('the mode', { timeout }, () => {
     expect(notes).toContain('WARNING: the replicas will not start');
     expect(notes).not.toContain('audit-only');
   });
+});
 
-  it('does not follow global.auditOnly, and the notes say so', async () => {
-    const notes = await install({ global: { auditOnly: true } });
-    expect(notes).toContain('\nlockwarden enforces:');
-    expect(notes).toContain('WARNING: this chart ignores global.auditOnly');
+describe('a misplaced value', { timeout }, () => {
+  it.each([
+    [{ global: { auditOnly: true } }, 'does not read global.auditOnly: set auditOnly instead'],
+    [{ global: { auditOnly: 'true' } }, 'global.auditOnly'],
+    [{ auditOnly: true, global: { auditOnly: false } }, 'global.auditOnly'],
+    [{ global: { lockwarden: { auditOnly: true } } }, 'global.lockwarden.auditOnly'],
+    [{ global: { ha: true } }, 'global.ha'],
+    [{ global: { tolerations: [{ operator: 'Exists' }] } }, 'global.tolerations'],
+    [{ global: { policies: [{ name: 'a', spec: {} }] } }, 'global.policies'],
+    [{ lockwarden: { auditOnly: true } }, 'lockwarden'],
+    [{ podLabels: { auditOnly: true } }, 'auditOnly'],
+    [{ affinity: { leasesOnly: true } }, 'leasesOnly'],
+    [{ env: { LOCKWARDEN_AUDIT_ONLY: true } }, 'LOCKWARDEN_AUDIT_ONLY'],
+  ])('fails as %j', (values, message) => expect(install(values)).rejects.toThrow(message));
+
+  it('is not a global value of another name or type, or an empty one', async () => {
+    const global = {
+      cattle: { clusterId: 'a' },
+      env: 'production',
+      tolerations: [],
+      imagePullSecrets: ['a'],
+    };
+    expect(await install({ global })).toContain('\nlockwarden enforces:');
   });
 
-  it('follows auditOnly in a parent chart only below the key lockwarden', async () => {
+  it('fails in a parent chart, unless it may be meant for another subchart', async () => {
     const parent = mkdtempSync(join(tmpdir(), 'parent-'));
     onTestFinished(() => rmSync(parent, { recursive: true }));
     writeFileSync(join(parent, 'Chart.yaml'), 'apiVersion: v2\nname: parent\nversion: 1.0.0\n');
     cpSync(chart, join(parent, 'charts/lockwarden'), { recursive: true });
     const notes = (values: object) => notesOf(parent, values, '--render-subchart-notes');
+    await expect(notes({ global: { auditOnly: true }, lockwarden: { image } })).rejects.toThrow(
+      'set lockwarden.auditOnly instead',
+    );
+    const global = { ha: true, nodeSelector: { pool: 'a' } };
+    expect(await notes({ global, lockwarden: { image, auditOnly: true } })).toContain(
+      '\nlockwarden is audit-only:',
+    );
+    // Helm shows a subchart none of its parent's own values.
     expect(await notes({ auditOnly: true, lockwarden: { image } })).toContain('\nlockwarden enforces:');
-    expect(await notes({ lockwarden: { image, auditOnly: true } })).toContain('\nlockwarden is audit-only:');
   });
 });
