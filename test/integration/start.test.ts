@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
@@ -70,6 +71,15 @@ beforeAll(async () => {
 afterAll(() => decoy.close());
 
 const hasTools = ['kubectl', 'jq'].every((tool) => spawnSync(tool, ['--help']).error === undefined);
+
+/** Freezes a demo's own API server for longer than a request's timeout, and than the lease of its script. */
+async function stallApiServerOf({ pid }: ServeProcess): Promise<void> {
+  const children = spawnSync('pgrep', ['-P', String(pid), 'kube-apiserver'], { encoding: 'utf8' }).stdout;
+  expect(children).toMatch(/^\d+\n$/);
+  process.kill(Number(children), 'SIGSTOP');
+  await sleep(12_000);
+  process.kill(Number(children), 'SIGCONT');
+}
 
 const firstCommand = /^```sh\n(kubectl .+)/m.exec(read('README.md'))?.[1] ?? 'false';
 const untilRenewedInShell = `renewed() { kubectl get lease orders -o 'jsonpath={.spec.renewTime}'; }
@@ -281,6 +291,15 @@ describe('lockwarden start, kept running', () => {
     }),
   );
 
+  it.runIf(hasTools)('goes on after its API server has stalled', async () => {
+    await stallApiServerOf(demo);
+    const theft = `${firstCommand} --dry-run=server`;
+    await vi.waitFor(() => expect(shell(theft), demo.output).toContain('denied the request'), {
+      ...patience,
+      interval: 1_000,
+    });
+  });
+
   it('leaves nothing behind after Ctrl-C, and has touched no other cluster', async () => {
     demo.signal('SIGINT');
     expect(await demo.exit).toEqual({ code: 0, signal: null });
@@ -297,6 +316,14 @@ describe('lockwarden start', () => {
     expect(await demo.exit).toEqual({ code: 1, signal: null });
     expect(demo.output).toContain('interrupted before the demonstration ended');
     expect(await readdir(decoy.env['TMPDIR'] ?? '')).toEqual([]);
+  });
+
+  it('repeats the step in which its API server has stalled', async () => {
+    await using demo = startServe({ command: 'start', args: ['--once'], env: decoy.env });
+    await vi.waitFor(() => expect(demo.output).toMatch(/^1\./m), patience);
+    await stallApiServerOf(demo);
+    expect(await demo.exit, demo.output).toEqual({ code: 0, signal: null });
+    expect(demo.output).toMatch(/has stalled.*^7\./ms);
   });
 
   it('registers its own address in a given cluster, and unregisters at shutdown', async () => {

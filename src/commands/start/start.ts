@@ -12,6 +12,7 @@ import { showProgress } from '../../text/print/progress.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { lockName, lockwardenNamespace, readmeHolder } from './demo/cluster.ts';
 import { lockwardenCommandLine, runDemo } from './demo/embedded.ts';
+import { outlastStall } from './demo/stalls.ts';
 import { serveUi } from '../ui/server.ts';
 import { runServeCommand } from '../serve/serve.ts';
 import { abortOnSignal } from '../cli/signals.ts';
@@ -63,7 +64,8 @@ async function startEmbedded({ once, context, webhookUrl }: StartCommandOptions)
           return;
         }
         setAdviceTarget({ kubeconfig });
-        const page = await serveUi({ kubeconfig, files: [], lockwardenNamespace, port: '0' }, processIo());
+        const pageOptions = { kubeconfig, files: [], lockwardenNamespace, port: '0' };
+        const page = await outlastStall(() => serveUi(pageOptions, processIo()), ending);
         console.log(nextSteps(kubeconfig, logFile, page.url));
         await untilAborted(ending);
         await page.stop();

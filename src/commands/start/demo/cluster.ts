@@ -5,6 +5,7 @@
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../../kube-client/errors.ts';
 import * as identity from '../../../kube-client/login/identity.ts';
 import type { ContainerState, KubeObject } from '../../../kube-client/objects.ts';
 import { create, get, getOrThrow, patch } from '../../../kube-client/requests.ts';
@@ -17,6 +18,7 @@ import { apiVersion, lockPolicyDefinition, policyResources } from '../../../poli
 import type { ControlPlane } from '../../../sandbox/control-plane.ts';
 import { credentialValiditySeconds } from '../../../sandbox/credentials.ts';
 import { formatKubeconfig } from '../../../sandbox/kubeconfig.ts';
+import { outlastStall } from './stalls.ts';
 
 export const lockwardenNamespace = 'lockwarden-system';
 export const namespace = 'demo';
@@ -111,7 +113,8 @@ export async function writePodKubeconfig(
   const content = formatKubeconfig({ name, server, authority, user: { token } });
   await writeFile(kubeconfig, content, { mode: 0o600 });
   const client = clientFromKubeconfig(kubeconfig);
-  await identity.waitUntilAuthenticated(client, `the pod \`${name}\``, signal).finally(() => client.close());
+  const untilKnown = () => identity.waitUntilAuthenticated(client, `the pod \`${name}\``, signal);
+  await outlastStall(untilKnown, signal).finally(() => client.close());
   return kubeconfig;
 }
 
@@ -155,7 +158,8 @@ export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal
   const policies = { ...policyResources[kind], namespace };
   const metadata = { name: 'fast-failover' };
   const body = { apiVersion, kind, metadata, spec: { deadHolder: { action: 'Release' } } };
-  await create(admin, policies, body);
+  // The step may be a repetition.
+  await create(admin, policies, body).catch(nullOnErrorKind('already-exists'));
   const isReady = async (): Promise<true | null> => {
     const { status } = await getOrThrow(admin, { ...policies, ...metadata });
     const ready = status?.conditions?.find(({ type }) => type === 'Ready');

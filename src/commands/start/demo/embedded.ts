@@ -16,11 +16,12 @@ import { goModuleFolder } from '../../../sandbox/pins.ts';
 import type { ProgressPrinter } from '../../../text/print/progress.ts';
 import * as cluster from './cluster.ts';
 import { DemoLog } from './demo-log.ts';
-import type { CandidateOptions, CandidateProcess } from './elector.ts';
+import type { CandidateOptions } from './elector.ts';
 import { installLockwarden } from './installation.ts';
 import { runDemoReplica } from './replica.ts';
 import { reviewDemo } from './review.ts';
 import { demoDurations, DemoScenario } from './scenario.ts';
+import { patientClient } from './stalls.ts';
 import { DemoWorkload } from './workload.ts';
 
 interface DemoOptions {
@@ -49,11 +50,16 @@ export async function runDemo(options: DemoOptions): Promise<void> {
   // As kubeadm sets it. Otherwise watches of resources that never change get no bookmarks, and lockwarden reports them as silent.
   const etcdEnv = { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: '5s' };
   const plane = await startControlPlane({ binaries, etcdEnv });
-  const admin = cluster.clientFromKubeconfig(plane.kubeconfig);
+  let stalls = 0;
+  const admin = patientClient(
+    cluster.clientFromKubeconfig(plane.kubeconfig),
+    options.signal,
+    () => (stalls += 1),
+  );
   try {
     await cluster.createDemoObjects(admin, options.signal);
     options.signal.throwIfAborted();
-    await runScenario(plane, admin, options);
+    await runScenario(plane, admin, () => stalls, options);
   } finally {
     admin.close();
     await plane.stop();
@@ -98,7 +104,12 @@ async function beside(
   }
 }
 
-async function runScenario(plane: ControlPlane, admin: KubeClient, options: DemoOptions): Promise<void> {
+async function runScenario(
+  plane: ControlPlane,
+  admin: KubeClient,
+  countStalls: () => number,
+  options: DemoOptions,
+): Promise<void> {
   const { print, clock } = options;
   const stopping = new AbortController();
   const signal = AbortSignal.any([options.signal, stopping.signal]);
@@ -111,7 +122,6 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
   });
   const rogue = cluster.clientFromKubeconfig(roguePod.kubeconfig);
   const review = () => reviewDemo(plane.kubeconfig);
-  const scenario = new DemoScenario({ admin, rogue, review, clock, signal, print });
   const demoLog = new DemoLog(join(dirname(plane.kubeconfig), 'lockwarden.log'), options.warn);
   const common = { ...candidateProgram(), name: lock };
   const ofScript = new DemoWorkload(plane, admin, { ...common, ...demoDurations, namespace, numbers });
@@ -121,18 +131,27 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
     namespace: cluster.readmeHolder.namespace,
   });
   const workloads = [ofScript, ofReadme];
+  const startCandidates = () => ofScript.replacePods(candidateCount, signal);
+  const scenario = new DemoScenario({
+    admin,
+    rogue,
+    review,
+    startCandidates,
+    countStalls,
+    clock,
+    signal,
+    print,
+  });
   try {
     print(`The demo runs on an embedded kube-apiserver ${plane.version}. No other cluster is touched.\n`);
-    const electors: CandidateProcess[] = [];
-    while (electors.length < candidateCount) electors.push(await ofScript.addPod(signal));
-    const leader = await scenario.elect(electors);
+    await scenario.elect();
     await installLockwarden(admin);
     const tasks = [
       (until: AbortSignal) => runDemoReplica({ plane, admin, demoLog, clock, signal: until }),
       (until: AbortSignal) => runNamespaceController(admin, plane.kubeconfig, until),
     ];
     await beside(tasks, stopping, async () => {
-      await scenario.run(leader, electors);
+      await scenario.run();
       const holder = await ofReadme.addPod(signal);
       await holder.until('started-leading');
       await ofReadme.addPod(signal);

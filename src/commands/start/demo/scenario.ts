@@ -24,6 +24,10 @@ interface ScenarioOptions {
   readonly rogue: KubeClient;
   /** Runs `lockwarden review --cluster`. */
   readonly review: () => Promise<readonly ReviewedWrite[]>;
+  /** Starts the candidates, in place of any earlier ones. */
+  readonly startCandidates: () => Promise<readonly CandidateProcess[]>;
+  /** A number that grows whenever the API server stalls. */
+  readonly countStalls: () => number;
   readonly clock: Pick<Clock, 'wallMs'>;
   readonly signal: AbortSignal;
   readonly print: (line: string) => void;
@@ -44,8 +48,13 @@ const earliestTakeoverMs = demoDurations.leaseDurationMs - 1_000;
 const renewalTimeoutMs = 5 * demoDurations.leaseDurationMs;
 /** LIMIT: the lock is protected, and a rejection is logged, within seconds, or later on a busy machine. */
 const protectionTimeoutMs = 120_000;
+/** LIMIT: a machine whose API server stalls this often in one step is too busy for the demo. */
+const attemptsMax = 4;
 
 const place = { ...leases, namespace, name: lockName };
+
+/** One step of the script. It gets the leader, and resolves to the leader after it. */
+type Step = (leader: CandidateProcess) => Promise<CandidateProcess>;
 
 type Write = (client: KubeClient, options?: RequestOptions) => Promise<unknown>;
 
@@ -58,46 +67,82 @@ const emptying: Write = (client, options) => patch(client, place, { spec: { hold
 export class DemoScenario {
   readonly #options: ScenarioOptions;
   readonly #print: ScenarioOptions['print'];
+  #candidates: readonly CandidateProcess[] = [];
+  /** Null until the present candidates have elected one. */
+  #leader: CandidateProcess | null = null;
+  /** The count of stalls when the present candidates had started. */
+  #stallsBefore = 0;
 
   constructor(options: ScenarioOptions) {
     this.#options = options;
     this.#print = options.print;
   }
 
-  /** Resolves to the first leader, who is elected before lockwarden is installed. */
-  async elect(candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
-    const leader = candidateHolding(await this.#nextRenewal('a candidate is elected and renews'), candidates);
-    for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
-    this.#print(
-      `0. ${candidates.length} processes with lockwarden's own elector compete for lease/${namespace}/${lockName}. ${leader.identity} is elected.`,
-    );
-    return leader;
+  /** Elects the first leader, before lockwarden is installed. */
+  elect(): Promise<void> {
+    return this.#play((leader) => {
+      this.#print(
+        `0. ${this.#candidates.length} processes with lockwarden's own elector compete for lease/${namespace}/${lockName}. ${leader.identity} is elected.`,
+      );
+      return Promise.resolve(leader);
+    });
   }
 
-  async run(first: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<void> {
-    await this.#untilProtected(first);
-    await this.#earlyTakeover(first);
-    const second = await this.#crash(first, candidates);
-    const third = await this.#fastFailover(second, candidates);
-    await this.#deleteAndRecreate(third);
-    await this.#freeze(third);
+  async run(): Promise<void> {
+    const first = this.#leader;
+    await this.#play((leader) => this.#untilProtected(leader, leader === first));
+    await this.#play((leader) => this.#earlyTakeover(leader));
+    await this.#play((leader) => this.#crash(leader));
+    await this.#play((leader) => this.#fastFailover(leader));
+    await this.#play((leader) => this.#deleteAndRecreate(leader));
+    await this.#play((leader) => this.#freeze(leader));
+  }
+
+  /** Plays a step. A stall of the API server can cost any leader its lock, so a step that fails after one is repeated with new candidates. */
+  async #play(step: Step): Promise<void> {
+    const { countStalls, signal } = this.#options;
+    for (let attempts = 1; ; attempts += 1) {
+      try {
+        this.#leader = await step(this.#leader ?? (await this.#startElection()));
+        return;
+      } catch (error) {
+        if (countStalls() === this.#stallsBefore || attempts === attemptsMax || signal.aborted) throw error;
+      }
+      this.#print('   (The API server has stalled, so the demo repeats this step with new candidates.)');
+      this.#leader = null;
+    }
+  }
+
+  /** Starts new candidates, and resolves to their leader. */
+  async #startElection(): Promise<CandidateProcess> {
+    const candidates = await this.#options.startCandidates();
+    this.#candidates = candidates;
+    this.#stallsBefore = this.#options.countStalls();
+    const isCandidate = (holder: string): boolean => candidates.some(({ identity }) => identity === holder);
+    const lease = await this.#nextRenewal('a candidate is elected and renews', isCandidate);
+    const leader = candidateHolding(lease, candidates);
+    for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
+    return leader;
   }
 
   /**
    * Waits until a dry run of the rogue's release is rejected. That proves that the API server calls lockwarden, and that lockwarden knows
    * the leader's pod.
    */
-  async #untilProtected({ identity }: CandidateProcess): Promise<void> {
+  async #untilProtected(leader: CandidateProcess, isFirst: boolean): Promise<CandidateProcess> {
     const { rogue } = this.#options;
     const isRejected = async (): Promise<true | null> => {
       const answer = await emptying(rogue, { query: { dryRun: 'All' } }).catch(nullOnErrorKind('forbidden'));
       return answer === null ? true : null;
     };
     await this.#until('lockwarden protects the lock', isRejected);
-    this.#print(`1. lockwarden starts. It protects ${identity}, which was there first and is not restarted.`);
+    await this.#stillLeads(leader, 'under lockwarden');
+    const remark = isFirst ? ', which was there first and is not restarted' : '';
+    this.#print(`1. lockwarden starts. It protects ${leader.identity}${remark}.`);
+    return leader;
   }
 
-  async #earlyTakeover(leader: CandidateProcess): Promise<void> {
+  async #earlyTakeover(leader: CandidateProcess): Promise<CandidateProcess> {
     const rejection = await this.#requireRejection('PrematureTakeover', this.#asRogue(theft));
     this.#print(
       `2. ${rogueClientName}, a pod that may update leases, tries to make itself the holder. Rejected:`,
@@ -110,6 +155,7 @@ export class DemoScenario {
     this.#print(
       `   \`lockwarden review\` shows it. Emptying the holder is rejected too (ForeignRelease). ${leader.identity} has noticed nothing.`,
     );
+    return leader;
   }
 
   /**
@@ -134,28 +180,25 @@ export class DemoScenario {
     return pollUntil(check, { what, timeoutMs: protectionTimeoutMs, signal: this.#options.signal });
   }
 
-  async #crash(leader: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
+  async #crash(leader: CandidateProcess): Promise<CandidateProcess> {
     const last = await this.#kill(leader);
     await reportPodEnded(this.#options.admin, leader.identity);
     const duration = formatSeconds(demoDurations.leaseDurationMs);
     this.#print(`3. ${leader.identity} is killed. The others wait until its lease of ${duration} expires.`);
-    const { successor, gapMs } = await this.#takeover(last, candidates);
+    const { successor, gapMs } = await this.#takeover(last);
     const when = `${formatSeconds(gapMs)} after the last renewal`;
     if (gapMs < earliestTakeoverMs) throw failure(`\`${successor.identity}\` took over ${when}`);
     this.#print(`4. ${successor.identity} leads, ${when}. No candidate was rejected.`);
     return successor;
   }
 
-  async #fastFailover(
-    leader: CandidateProcess,
-    candidates: readonly CandidateProcess[],
-  ): Promise<CandidateProcess> {
+  async #fastFailover(leader: CandidateProcess): Promise<CandidateProcess> {
     const { admin, signal } = this.#options;
     await applyFailoverPolicy(admin, signal);
     await this.#stillLeads(leader, 'under the policy');
     const last = await this.#kill(leader);
     await reportPodEnded(admin, leader.identity);
-    const { successor, gapMs } = await this.#takeover(last, candidates);
+    const { successor, gapMs } = await this.#takeover(last);
     if (gapMs >= earliestTakeoverMs)
       throw failure(`\`${successor.identity}\` had to wait although the leader was known to be dead`);
     this.#print(
@@ -167,7 +210,7 @@ export class DemoScenario {
     return successor;
   }
 
-  async #deleteAndRecreate(leader: CandidateProcess): Promise<void> {
+  async #deleteAndRecreate(leader: CandidateProcess): Promise<CandidateProcess> {
     await remove(this.#options.rogue, place);
     await this.#requireRejection('PrematureRecreation', this.#asRogue(creation));
     this.#print(
@@ -175,9 +218,10 @@ export class DemoScenario {
     );
     await this.#stillLeads(leader, 'after the deletion');
     this.#print(`   ${leader.identity} has recreated its lock, and still leads.`);
+    return leader;
   }
 
-  async #freeze(leader: CandidateProcess): Promise<void> {
+  async #freeze(leader: CandidateProcess): Promise<CandidateProcess> {
     const { identity } = leader;
     // lockwarden recognises a late renewal only once it knows the usual interval.
     await this.#stillLeads(leader, 'a second time');
@@ -191,6 +235,7 @@ export class DemoScenario {
       `7. ${identity} is frozen past its lease, and ${next.holder} leads. A fence rejects ${identity}'s late write:`,
     );
     this.#print(`   ${rejection}`);
+    return candidateHolding(next, this.#candidates);
   }
 
   /** Kills the leader, and resolves to the Lease with its last renewal. */
@@ -201,13 +246,10 @@ export class DemoScenario {
     throw failure(`\`${leader.identity}\` did not hold the lock when it was killed`);
   }
 
-  async #takeover(
-    last: LeaseRecord,
-    candidates: readonly CandidateProcess[],
-  ): Promise<{ successor: CandidateProcess; gapMs: number }> {
+  async #takeover(last: LeaseRecord): Promise<{ successor: CandidateProcess; gapMs: number }> {
     const next = await this.#nextRenewal('another candidate takes over', (holder) => holder !== last.holder);
-    const successor = candidateHolding(next, candidates);
-    requireNoRejections(candidates.filter(({ identity }) => identity !== last.holder));
+    const successor = candidateHolding(next, this.#candidates);
+    requireNoRejections(this.#candidates.filter(({ identity }) => identity !== last.holder));
     return { successor, gapMs: Date.parse(next.acquireTime) - Date.parse(last.renewTime) };
   }
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../../kube-client/errors.ts';
-import { get, patch } from '../../../kube-client/requests.ts';
+import { get, patch, remove } from '../../../kube-client/requests.ts';
 import { pods } from '../../../kube-client/resources.ts';
 import type { ControlPlane } from '../../../sandbox/control-plane.ts';
 import { createPodWithKubeconfig, reportPodRunning } from './cluster.ts';
@@ -39,15 +39,25 @@ export class DemoWorkload {
     return this.#start({ ...this.#template, ...pod });
   }
 
+  /** Deletes all pods, and starts `count` new ones. */
+  async replacePods(count: number, signal: AbortSignal): Promise<readonly CandidateProcess[]> {
+    for (const options of this.#processes.keys()) {
+      await this.#end(options);
+      const place = { ...pods, namespace: options.namespace, name: options.identity };
+      await remove(this.#admin, place).catch(nullOnErrorKind('not-found'));
+    }
+    const started: CandidateProcess[] = [];
+    while (started.length < count) started.push(await this.addPod(signal));
+    return started;
+  }
+
   /** Restarts candidates that exit after losing the lock, and replaces those whose pod is deleted. */
   async supervise(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       for (const [options, candidate] of this.#processes) {
         const pod = await get(this.#admin, { ...pods, namespace: options.namespace, name: options.identity });
         if (pod === null || pod.metadata?.deletionTimestamp != null) {
-          await candidate.kill();
-          await this.#setFinalizers(options.identity, []).catch(nullOnErrorKind('not-found'));
-          this.#processes.delete(options);
+          await this.#end(options);
           // This fails if the user deletes the whole namespace, which must not end the demo.
           await this.addPod(signal).catch(() => undefined);
         } else if (candidate.hasEnded && pod.status?.phase === 'Running') this.#start(options);
@@ -58,6 +68,13 @@ export class DemoWorkload {
 
   async kill(): Promise<void> {
     await Promise.all([...this.#processes.values()].map((each) => each.kill()));
+  }
+
+  /** Kills a pod's process, and lets the pod go. */
+  async #end(options: CandidateOptions): Promise<void> {
+    await this.#processes.get(options)?.kill();
+    await this.#setFinalizers(options.identity, []).catch(nullOnErrorKind('not-found'));
+    this.#processes.delete(options);
   }
 
   async #setFinalizers(name: string, finalizers: readonly string[]): Promise<void> {

@@ -36,6 +36,9 @@ class Cluster {
   awakeFor = 0;
   /** How many thefts fail because lockwarden answers too late. */
   lateFor = 0;
+  /** How many thefts meet a stall of the API server. */
+  stalledFor = 0;
+  stalls = 0;
   /** What `review` lists each time. The last list stays. */
   reviews = [[reviewed]];
   /** The error that candidate `b` reports. */
@@ -54,16 +57,19 @@ class Cluster {
     const print = (line: string) => this.printed.push(line);
     const clock = { wallMs: () => 0 };
     const review = () => Promise.resolve(this.reviews.length > 1 ? this.reviews.shift()! : this.reviews[0]!);
+    const candidates = ['a', 'b', 'c', 'd'].map((identity) => this.#candidate(identity) as CandidateProcess);
     const scenario = new DemoScenario({
       admin: client,
       rogue: client,
       review,
+      startCandidates: () => Promise.resolve(candidates),
+      countStalls: () => this.stalls,
       clock,
       signal: this.signal,
       print,
     });
-    const candidates = ['a', 'b', 'c', 'd'].map((identity) => this.#candidate(identity) as CandidateProcess);
-    await scenario.run(await scenario.elect(candidates), candidates);
+    await scenario.elect();
+    await scenario.run();
     expect(this.#probes).toBe(2);
   }
 
@@ -86,6 +92,10 @@ class Cluster {
     if (path.includes('lockpolicies')) return { status: { conditions: [{ type: 'Ready', status: 'True' }] } };
     if (JSON.stringify(body).includes('rogue') && this.awakeFor-- > 0) throw ofStandIn;
     if (JSON.stringify(body).includes('rogue') && this.lateFor-- > 0) throw failedCall;
+    if (JSON.stringify(body).includes('rogue') && this.stalledFor-- > 0) {
+      this.stalls += 1;
+      throw new KubeError('timeout', 'no answer');
+    }
     const error = method === 'PATCH' ? this.theft : this.recreation;
     if (JSON.stringify(body).includes('rogue') && error !== null) throw error;
     return method === 'GET' ? this.#readLease() : {};
@@ -130,9 +140,22 @@ describe('the demo scenario', () => {
     expect(cluster.printed.join('\n')).toMatch(/Rejected:\n +denied the request/);
   });
 
+  it('repeats a step that has met a stall, but not for ever', async () => {
+    const cluster = Object.assign(new Cluster(), { stalledFor: 2 });
+    await cluster.run();
+    expect(
+      cluster.printed
+        .join('\n')
+        .match(/^\d|stalled/gm)
+        ?.join(''),
+    ).toBe('01stalledstalled234567');
+    await expect(Object.assign(new Cluster(), { stalledFor: Infinity }).run()).rejects.toThrow('no answer');
+  });
+
   it.each<[string, RegExp, Partial<Cluster>]>([
     ['0.', /within 50 s: a candidate is elected/, { renews: false }],
     ['2.', /accepted a write .*PrematureTakeover/, { theft: null }],
+    ['2.', /accepted a write .*PrematureTakeover/, { theft: null, stalledFor: 1 }],
     ['2.', /but failed with: by RBAC/, { theft: new KubeError('forbidden', 'by RBAC') }],
     ['2.', /the webhook, and not the stand-in, rejects/, { awakeFor: Infinity }],
     ['2.', /the webhook, and not the stand-in, rejects/, { lateFor: Infinity }],
