@@ -122,6 +122,14 @@ spec:
           expr: max by (cluster, namespace, user, reason, until) (lockwarden_suspension_info) == 1
           labels:
             severity: warning
+        - alert: LockwardenNamespaceSuspended
+          annotations:
+            description: "{{ "{{" }} $labels.user }} has suspended {{ "{{" }} $labels.suspended_namespace }} until {{ "{{" }} $labels.until }}: {{ "{{" }} $labels.reason }}. Run `lockwarden resume -n {{ "{{" }} $labels.suspended_namespace }}` when that reason no longer holds."
+            runbook_url: https://repository.invalid/docs/reference/alerts.md#lockwardennamespacesuspended
+            summary: A namespace is suspended, so no takeover is rejected there.
+          expr: max by (cluster, namespace, suspended_namespace, user, reason, until) (lockwarden_namespace_suspension_info) == 1
+          labels:
+            severity: warning
         - alert: LockwardenAbsent
           annotations:
             description: At most the stand-in protects locks, and where a policy fails closed nobody takes a lock. `lockwarden status` names the cause and the next step. If the replicas are ready, check that Prometheus can reach their port 8080.
