@@ -301,7 +301,7 @@ describe('with minimal permissions', () => {
     ['is set to fail writes', 'webhooks[0].failurePolicy', { failurePolicy: 'Fail' }],
     ['trusts another authority', 'webhooks[0].clientConfig.caBundle', 'caBundle'],
     ['has lost a rule', 'webhooks[0].rules[0].operations[2]', 'rule'],
-    ['has lost an entry', 'webhooks[4]', 'entry'],
+    ['has lost an entry', 'webhooks[5]', 'entry'],
     ['is gone', 'the whole object', 'object'],
   ] as const)(
     'a registration that %s is restored, and the log names the change: %s',

@@ -308,6 +308,7 @@ describe('the webhook configuration', () => {
       'records.lockwarden.dev',
       'policies.lockwarden.dev',
       'canary.lockwarden.dev',
+      'canary-cause.lockwarden.dev',
     ]);
     await put(local('closed'), { match: { kinds: ['Lease'] }, failurePolicy: 'Fail', inspectRenewals: true });
     await vi.waitFor(async () => {

@@ -173,7 +173,8 @@ describe('serving', () => {
       ['not-expired.leases.lockwarden.dev', 'Fail'],
       ['records.lockwarden.dev', 'Ignore'],
       ['policies.lockwarden.dev', 'Ignore'],
-      ['canary.lockwarden.dev', 'Fail'],
+      ['canary.lockwarden.dev', 'Ignore'],
+      ['canary-cause.lockwarden.dev', 'Fail'],
     ]);
     for (const entry of entries) {
       const { url, caBundle } = objectAt(entry, 'clientConfig');
@@ -332,7 +333,7 @@ describe('next to an installation', () => {
     const before = await install({});
     const lockwarden = serve({ kubeconfig: administrator.kubeconfig });
     await lockwarden.untilReady();
-    expect(await registered()).toHaveLength(5);
+    expect(await registered()).toHaveLength(6);
     lockwarden.signal('SIGTERM');
     await lockwarden.exit;
     expect(await registered()).toEqual([]);

@@ -149,7 +149,7 @@ describe('several replicas, with the manifests and their permissions', () => {
       listAt(object, 'webhooks').map((entry) =>
         withSyntaxTrees({ ...(entry as JsonObject), clientConfig: null }),
       );
-    expect(entriesOf(configuration)).toHaveLength(5);
+    expect(entriesOf(configuration)).toHaveLength(6);
     expect(entriesOf(await getObject(client, configurationPath))).toEqual(entriesOf(configuration));
     expect(standIn).toHaveLength(4);
     for (const object of standIn)
