@@ -116,6 +116,7 @@ spec:
                     nullable: true
                     type: array
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               conditions:
                 description: Additional conditions for writes that change the state
@@ -180,6 +181,7 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               deletion:
                 description: How the deletion of a live lock is handled. Tombstone
@@ -226,6 +228,7 @@ spec:
                     nullable: true
                     type: array
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               failurePolicy:
                 description: How the API server handles writes to these locks, except
@@ -323,6 +326,7 @@ spec:
                     pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               inspectRenewals:
                 description: Whether plain renewals are also reviewed, at the cost
@@ -350,13 +354,15 @@ spec:
                     pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
                 - message: min must not be longer than max
                   rule: '!has(self.min) || !has(self.max) || duration(self.min) <=
                     duration(self.max)'
               match:
-                description: 'Selects locks in the cluster. Default: all.'
+                description: Selects locks in the cluster. A new policy needs `namespaces`,
+                  or a `namespaceSelector` that is not empty.
                 nullable: true
                 properties:
                   excludeNames:
@@ -463,11 +469,14 @@ spec:
                         nullable: true
                         type: object
                     type: object
+                    x-kubernetes-map-type: atomic
                     x-kubernetes-preserve-unknown-fields: true
                   namespaces:
-                    description: 'The namespaces to match. Default: all. Namespaces
-                      that lockwarden skips by default, such as kube-system and kube-public,
-                      match only by their full name.'
+                    description: The namespaces to match; * stands for any characters,
+                      so `*` alone means the whole cluster. Required unless there
+                      is a namespaceSelector. Namespaces that lockwarden skips by
+                      default, such as kube-system and kube-public, match only by
+                      their full name.
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253
@@ -573,6 +582,43 @@ spec:
             type: object
             x-kubernetes-preserve-unknown-fields: true
             x-kubernetes-validations:
+            - message: 'a ClusterLockPolicy must say where it applies, and `metadata.namespace`
+                does not count: list the namespaces in `spec.match.namespaces`, or
+                give a `namespaceSelector` that is not empty; for the whole cluster,
+                write `namespaces: [''*'']` under `match`'
+              messageExpression: 'has(self.match) && size(dyn(self.match)) > size([has(self.match.kinds),
+                has(self.match.names), has(self.match.excludeNames), has(self.match.namespaces),
+                has(self.match.excludeNamespaces), has(self.match.namespaceSelector)].filter(each,
+                each)) ? "a ClusterLockPolicy must say where it applies, and `spec.match`
+                has a misspelt or blank field, such as `namespace` for `namespaces`,
+                which `lockwarden lint` names: list the namespaces in `spec.match.namespaces`,
+                or give a `namespaceSelector` that is not empty; for the whole cluster,
+                write `namespaces: [''*'']` under `match`" : size(dyn(self)) > size([has(self.match),
+                has(self.enforcement), has(self.profile), has(self.rules), has(self.tolerance),
+                has(self.leaseDuration), has(self.candidates), has(self.deletion),
+                has(self.staleRenewTime), has(self.exempt), has(self.conditions),
+                has(self.inspectRenewals), has(self.deadHolder), has(self.failurePolicy),
+                has(self.message), has(self.floor)].filter(each, each)) ? "a ClusterLockPolicy
+                must say where it applies, and `spec` has a misspelt or blank field,
+                such as `namespaces` outside `match`, which `lockwarden lint` names:
+                list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector`
+                that is not empty; for the whole cluster, write `namespaces: [''*'']`
+                under `match`" : "a ClusterLockPolicy must say where it applies, and
+                `metadata.namespace` does not count: list the namespaces in `spec.match.namespaces`,
+                or give a `namespaceSelector` that is not empty; for the whole cluster,
+                write `namespaces: [''*'']` under `match`"'
+              optionalOldSelf: true
+              rule: has(self.match) && has(self.match.namespaces) || has(self.match)
+                && has(self.match.namespaceSelector) && (has(self.match.namespaceSelector.matchLabels)
+                && size(self.match.namespaceSelector.matchLabels) > 0 || has(self.match.namespaceSelector.matchExpressions)
+                && size(self.match.namespaceSelector.matchExpressions) > 0) || oldSelf.hasValue()
+                && !(has(oldSelf.value().match) && has(oldSelf.value().match.namespaces)
+                && !('*' in oldSelf.value().match.namespaces) || has(oldSelf.value().match)
+                && has(oldSelf.value().match.namespaceSelector) && (has(oldSelf.value().match.namespaceSelector.matchLabels)
+                && size(oldSelf.value().match.namespaceSelector.matchLabels) > 0 ||
+                has(oldSelf.value().match.namespaceSelector.matchExpressions) && size(oldSelf.value().match.namespaceSelector.matchExpressions)
+                > 0)) && !(has(oldSelf.value().match) && has(oldSelf.value().match.excludeNamespaces)
+                && !(has(self.match) && has(self.match.excludeNamespaces)))
             - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
               rule: '!has(self.candidates) || !has(self.candidates.serviceAccounts)
                 || self.candidates.serviceAccounts.all(account, account.contains(''/''))'
@@ -798,6 +844,7 @@ spec:
                     nullable: true
                     type: array
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               conditions:
                 description: Additional conditions for writes that change the state
@@ -862,6 +909,7 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               deletion:
                 description: How the deletion of a live lock is handled. Tombstone
@@ -908,6 +956,7 @@ spec:
                     nullable: true
                     type: array
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               failurePolicy:
                 description: How the API server handles writes to these locks, except
@@ -945,6 +994,7 @@ spec:
                     pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
                 - message: min must not be longer than max

@@ -10,7 +10,7 @@ import { addOnPolicy } from '../src/policy/add-ons.ts';
 import { apiGroup, apiVersion, clusterPolicyDefinition, lockPolicyDefinition } from '../src/policy/api.ts';
 import { lockFenceKind } from '../src/features/fences/api.ts';
 import { buildCrd, fenceColumns, type CustomResourceDefinition } from './schemas/crd.ts';
-import { editorSchemaOf } from '../src/policy/json-schema.ts';
+import { fileSchemaOf } from './schemas/editor.ts';
 import { rejectionRecordJsonSchema } from './schemas/record.ts';
 import { suiteJsonSchema } from '../src/commands/test/format.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
@@ -76,7 +76,7 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
   for (const kind of policyKinds)
     files.set(`manifests/crds/${apiGroup}_${kind.plural}.yaml`, await crdManifest(buildCrd(kind)));
   for (const kind of [...policyKinds, lockFenceKind])
-    files.set(`manifests/schemas/${kind.kind.toLowerCase()}.json`, await formatJson(editorSchemaOf(kind)));
+    files.set(`manifests/schemas/${kind.kind.toLowerCase()}.json`, await formatJson(fileSchemaOf(kind)));
   files.set('charts/lockwarden/values.schema.json', await formatJson(valuesSchema));
   files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, noOpStandInObjects));
   files.set(

@@ -97,6 +97,7 @@ spec:
                       nullable: true
                       type: array
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description:
@@ -158,6 +159,7 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description:
@@ -204,6 +206,7 @@ spec:
                       nullable: true
                       type: array
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description:
@@ -299,6 +302,7 @@ spec:
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                 inspectRenewals:
                   description:
@@ -323,12 +327,15 @@ spec:
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max
                       rule: '!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)'
                 match:
-                  description: 'Selects locks in the cluster. Default: all.'
+                  description:
+                    Selects locks in the cluster. A new policy needs `namespaces`, or a `namespaceSelector` that is
+                    not empty.
                   nullable: true
                   properties:
                     excludeNames:
@@ -429,11 +436,13 @@ spec:
                           nullable: true
                           type: object
                       type: object
+                      x-kubernetes-map-type: atomic
                       x-kubernetes-preserve-unknown-fields: true
                     namespaces:
                       description:
-                        'The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as
-                        kube-system and kube-public, match only by their full name.'
+                        The namespaces to match; * stands for any characters, so `*` alone means the whole cluster.
+                        Required unless there is a namespaceSelector. Namespaces that lockwarden skips by
+                        default, such as kube-system and kube-public, match only by their full name.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -539,6 +548,45 @@ spec:
               type: object
               x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
+                - message:
+                    "a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count: list the
+                    namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty;
+                    for the whole cluster, write `namespaces: ['*']` under `match`"
+                  messageExpression: 'has(self.match) && size(dyn(self.match)) > size([has(self.match.kinds),
+                    has(self.match.names), has(self.match.excludeNames), has(self.match.namespaces),
+                    has(self.match.excludeNamespaces), has(self.match.namespaceSelector)].filter(each, each))
+                    ? "a ClusterLockPolicy must say where it applies, and `spec.match` has a misspelt or
+                    blank field, such as `namespace` for `namespaces`, which `lockwarden lint` names: list the
+                    namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty;
+                    for the whole cluster, write `namespaces: [''*'']` under `match`" : size(dyn(self)) >
+                    size([has(self.match), has(self.enforcement), has(self.profile), has(self.rules),
+                    has(self.tolerance), has(self.leaseDuration), has(self.candidates), has(self.deletion),
+                    has(self.staleRenewTime), has(self.exempt), has(self.conditions),
+                    has(self.inspectRenewals), has(self.deadHolder), has(self.failurePolicy),
+                    has(self.message), has(self.floor)].filter(each, each)) ? "a ClusterLockPolicy must say
+                    where it applies, and `spec` has a misspelt or blank field, such as `namespaces` outside
+                    `match`, which `lockwarden lint` names: list the namespaces in `spec.match.namespaces`, or
+                    give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces:
+                    [''*'']` under `match`" : "a ClusterLockPolicy must say where it applies, and
+                    `metadata.namespace` does not count: list the namespaces in `spec.match.namespaces`, or
+                    give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces:
+                    [''*'']` under `match`"'
+                  optionalOldSelf: true
+                  rule:
+                    has(self.match) && has(self.match.namespaces) || has(self.match) && has(self.match.namespaceSelector) &&
+                    (has(self.match.namespaceSelector.matchLabels) &&
+                    size(self.match.namespaceSelector.matchLabels) > 0 ||
+                    has(self.match.namespaceSelector.matchExpressions) &&
+                    size(self.match.namespaceSelector.matchExpressions) > 0) || oldSelf.hasValue() &&
+                    !(has(oldSelf.value().match) && has(oldSelf.value().match.namespaces) && !('*' in
+                    oldSelf.value().match.namespaces) || has(oldSelf.value().match) &&
+                    has(oldSelf.value().match.namespaceSelector) &&
+                    (has(oldSelf.value().match.namespaceSelector.matchLabels) &&
+                    size(oldSelf.value().match.namespaceSelector.matchLabels) > 0 ||
+                    has(oldSelf.value().match.namespaceSelector.matchExpressions) &&
+                    size(oldSelf.value().match.namespaceSelector.matchExpressions) > 0)) &&
+                    !(has(oldSelf.value().match) && has(oldSelf.value().match.excludeNamespaces) &&
+                    !(has(self.match) && has(self.match.excludeNamespaces)))
                 - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
                   rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) ||
                     self.candidates.serviceAccounts.all(account, account.contains('/'))"

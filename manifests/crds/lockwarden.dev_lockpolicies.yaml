@@ -95,6 +95,7 @@ spec:
                       nullable: true
                       type: array
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description:
@@ -156,6 +157,7 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description:
@@ -202,6 +204,7 @@ spec:
                       nullable: true
                       type: array
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description:
@@ -236,6 +239,7 @@ spec:
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-map-type: atomic
                   x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max

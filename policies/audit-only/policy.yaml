@@ -4,5 +4,7 @@ kind: ClusterLockPolicy
 metadata:
   name: audit-only
 spec:
+  match:
+    namespaces: ['*']
   enforcement: Audit
   failurePolicy: Ignore

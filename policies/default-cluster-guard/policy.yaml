@@ -4,6 +4,8 @@ kind: ClusterLockPolicy
 metadata:
   name: default-cluster-guard
 spec:
+  match:
+    namespaces: ['*']
   # `enforcement` is not set, so it is Deny once neither the policy audit-only nor the namespace's label asks for Audit.
   profile: Compatible
   tolerance: 1s

@@ -6,6 +6,7 @@ metadata:
 spec:
   match:
     kinds: [ConfigMap, Endpoints]
+    namespaces: ['*']
   # Annotations hold whole seconds, so a renewal is recorded up to a second early.
   tolerance: 2s
   rules:

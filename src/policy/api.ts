@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { lockKinds } from '../core/lock.ts';
 import { enforcementActions, reasonDescriptions, type ViolationReason } from '../core/reasons.ts';
 import { adviceOnPolicyDuration, policyDurationPattern } from './duration.ts';
+import { scopeRule } from './scope-rule.ts';
 import { objectNameLengthMax } from '../core/names/object-name.ts';
 
 export const apiGroup = 'lockwarden.dev';
@@ -61,6 +62,12 @@ function keyedBy(key: string): z.GlobalMeta {
   return { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [key] };
 }
 
+/**
+ * Makes a server-side apply replace an object as a whole, as it also replaces an inherited one. Otherwise an edit to `{}` stores a blank field.
+ * SOURCE: https://github.com/kubernetes/kubernetes/issues/135841
+ */
+const atomic: z.GlobalMeta = { 'x-kubernetes-map-type': 'atomic' };
+
 const valuesRule = "(self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)";
 const valuesMessage = 'values go with In and NotIn, and only with those';
 
@@ -92,6 +99,7 @@ const labelSelector = z
       .optional()
       .describe('Requirements that must all be met.'),
   })
+  .meta(atomic)
   .describe('A label selector for namespaces.');
 
 const kinds = z
@@ -116,14 +124,16 @@ const clusterMatch = z
   .object({
     ...match,
     namespaces: namePatterns(
-      'The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name.',
+      'The namespaces to match; * stands for any characters, so `*` alone means the whole cluster. Required unless there is a namespaceSelector. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name.',
     ),
     excludeNamespaces: namePatterns(
       'The namespaces that this policy skips. Other policies and the defaults still apply.',
     ),
     namespaceSelector: labelSelector.optional().describe('Restricts the matched namespaces by label.'),
   })
-  .describe('Selects locks in the cluster. Default: all.');
+  .describe(
+    'Selects locks in the cluster. A new policy needs `namespaces`, or a `namespaceSelector` that is not empty.',
+  );
 
 const rule = z.object({
   reason: z.enum(reasonNames).describe('The rule, identified by the reason in its denials.'),
@@ -143,6 +153,7 @@ const leaseDuration = z
       'min must not be longer than max',
     ),
   )
+  .meta(atomic)
   .describe(
     'Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).',
   );
@@ -172,6 +183,7 @@ const candidates = z
       'A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.',
     ).optional(),
   })
+  .meta(atomic)
   .describe('Who may take the lock. Renewals by the current holder are not checked.');
 
 const condition = z.object({
@@ -201,6 +213,7 @@ const deadHolder = z
       .optional()
       .describe('The container that runs the election. If unset, all containers of the pod must have ended.'),
   })
+  .meta(atomic)
   .describe('How to handle a Lease whose holder dies before it expires.');
 
 const settings = {
@@ -242,6 +255,7 @@ const settings = {
         .describe('Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.'),
       groups: z.array(z.string().min(1).max(256)).max(listMaxItems).optional().describe('Exact group names.'),
     })
+    .meta(atomic)
     .optional()
     .describe(
       'Users and groups that get a warning instead of a rejection, for emergency access. Replaces both inherited lists.',
@@ -291,16 +305,20 @@ const floor = z
       .optional()
       .describe('Whether a LockPolicy may exempt users and groups. Default: Forbidden.'),
   })
+  .meta(atomic)
   .describe('Minimum requirements that a LockPolicy cannot weaken.');
 
 const localSpec = z
   .object({ match: localMatch.optional(), ...settings })
   .describe('Selects locks in the namespace, and configures their protection.');
 
+const clusterFields = { match: clusterMatch.optional(), ...settings, floor: floor.optional() };
+
 const clusterSpec = z
-  .object({ match: clusterMatch.optional(), ...settings, floor: floor.optional() })
+  .object(clusterFields)
   .meta({
     'x-kubernetes-validations': [
+      scopeRule(Object.keys(clusterFields), Object.keys(clusterMatch.shape)),
       {
         rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) || self.candidates.serviceAccounts.all(account, account.contains('/'))",
         message: 'candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`',

@@ -38,7 +38,7 @@ export function adviceOnBlank([, section, field]: FieldPath, kind: PolicyRef['ki
   const selects = isWholeSection || ['names', 'namespaces', 'namespaceSelector'].includes(String(field));
   if (section !== 'match' || !selects) return fillOrDelete;
   const list = kind === 'LockPolicy' || field === 'names' ? 'names' : 'namespaces';
-  return `fill it in; to mean all, write \`match.${list}: ['*']\`, or create a new policy without \`match\``;
+  return `fill it in; to mean all, write \`match.${list}: ['*']\``;
 }
 
 export function schemaAt(schema: JsonSchema, path: FieldPath): JsonSchema | undefined {

@@ -13,8 +13,6 @@ import type { PolicyRef } from './policy-ref.ts';
 /** What the search for slips needs to know of a kind. */
 export interface CheckedKind {
   readonly schema: JsonSchema;
-  /** The fields of `spec` that a blank value would widen, or make stricter. */
-  readonly scopeFields: readonly string[];
   readonly adviceOnUnknown: (path: FieldPath) => string;
   readonly adviceOnBlank: (path: FieldPath) => string;
 }
@@ -22,7 +20,6 @@ export interface CheckedKind {
 function checkedPolicyKind(kind: PolicyRef['kind']): CheckedKind {
   return {
     schema: policySchemas[kind],
-    scopeFields: ['match'],
     adviceOnUnknown: (path) => adviceOnPolicyField(path, kind),
     adviceOnBlank: (path) => adviceOnBlank(path, kind),
   };
@@ -39,43 +36,49 @@ export const optionalTextField = 'message';
 /** LIMIT: no real field has a longer name, and the search for a similar name takes time for each character. */
 const nameLengthMax = 64;
 
-/** Returns an error for each of the first few slips in an object. Never throws. */
-export function slipsIn(object: unknown, kind: CheckedKind): readonly PolicyValidationError[] {
-  const unknown = unknownPathsIn(object, kind).map((path) =>
-    slipAt(path, `unknown field (${kind.adviceOnUnknown(path)})`),
-  );
-  const blank = blankPathsIn(object, kind).map((path) => blankSlipAt(path, kind));
-  return [...unknown, ...blank].slice(0, faultsMax);
+/** An unknown field, or a known one without a value. */
+export interface Slip {
+  readonly path: FieldPath;
+  readonly isUnknown: boolean;
 }
 
-export function blankSlipAt(path: FieldPath, kind: CheckedKind): PolicyValidationError {
-  return slipAt(path, `it has no value (${kind.adviceOnBlank(path)})`);
+/** Returns an error for each of the first few slips in an object, among those that count. Never throws. */
+export function slipsIn(
+  object: unknown,
+  kind: CheckedKind,
+  counts: (slip: Slip) => boolean = () => true,
+): readonly PolicyValidationError[] {
+  return firstSlipsIn(object, kind, counts).map(({ path, isUnknown }) =>
+    isUnknown
+      ? slipAt(path, `unknown field (${kind.adviceOnUnknown(path)})`)
+      : slipAt(path, `it has no value (${kind.adviceOnBlank(path)})`),
+  );
 }
 
 export function slipAt(path: FieldPath, why: string): PolicyValidationError {
   return { path, field: escaped(formatFieldPath(path)), why };
 }
 
-/** The first few unknown fields. The API server itself decides what `metadata` and `status` may have. */
-export function unknownPathsIn(object: unknown, { schema }: CheckedKind): readonly FieldPath[] {
+export function hasUnknownField(object: unknown, kind: CheckedKind): boolean {
+  return allSlipsIn(object, kind).some(({ isUnknown }) => isUnknown);
+}
+
+/** Takes the first few slips that count and stops the search, because an object can have thousands. */
+export function firstSlipsIn(
+  object: unknown,
+  kind: CheckedKind,
+  counts: (slip: Slip) => boolean,
+): readonly Slip[] {
+  const first = allSlipsIn(object, kind).filter(counts).take(faultsMax);
+  return Array.from(first, (slip) => ({ ...slip, path: slip.path.map(shortened) }));
+}
+
+/** Yields the unknown fields, and then the blank ones of `spec`. The API server itself decides what `metadata` and `status` may have. */
+function* allSlipsIn(object: unknown, { schema }: CheckedKind): Generator<Slip> {
   const written = isObject(object) ? { ...object, metadata: null, status: null } : null;
-  return firstFew(unknownFields(written, schema)).map(({ path }) => path.map(shortened));
-}
-
-/** The first few known fields of `spec` that have no value. */
-export function blankPathsIn(object: unknown, { schema }: CheckedKind): readonly FieldPath[] {
-  const paths = blanksIn(jsonValueAt(object, 'spec'), schema.properties?.['spec'] ?? {}, ['spec']);
-  return firstFew(paths).map((path) => path.map(shortened));
-}
-
-/** Takes the first items and stops the search, because an object can have thousands of slips. */
-function firstFew<Item>(items: Iterable<Item>): readonly Item[] {
-  const found: Item[] = [];
-  for (const item of items) {
-    found.push(item);
-    if (found.length === faultsMax) break;
-  }
-  return found;
+  for (const { path } of unknownFields(written, schema)) yield { path, isUnknown: true };
+  for (const path of blanksIn(jsonValueAt(object, 'spec'), schema.properties?.['spec'] ?? {}, ['spec']))
+    yield { path, isUnknown: false };
 }
 
 /** Yields the path of each known field without a value. It follows the schema, and so ends even in a value that is nested without limit. */

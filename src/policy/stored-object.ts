@@ -6,16 +6,16 @@ import type { LockPolicyObject } from './api.ts';
 import { isObject, parseJson } from '../core/locks/json.ts';
 import type { UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
-import { checkedPolicyKinds, unknownPathsIn } from './slips.ts';
+import { checkedPolicyKinds, hasUnknownField } from './slips.ts';
 import { storedSlipsOf } from './stored-slips.ts';
 
 export function readPolicyObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const kind = checkedPolicyKinds[ref.kind];
   const saved = parseJson(object.status?.lastValid?.spec ?? '');
   // The API server does not check an unknown field, so it may be nested too deeply to be measured for the quota. Such a spec is left out.
-  const isUnchecked = unknownPathsIn(object, kind).length > 0;
+  const isUnchecked = hasUnknownField(object, kind);
   // A later version may have saved a field that this one would ignore.
-  const isUsable = isObject(saved) && unknownPathsIn({ spec: saved }, kind).length === 0;
+  const isUsable = isObject(saved) && !hasUnknownField({ spec: saved }, kind);
   return {
     ref,
     generation: generationOf(object),

@@ -1,9 +1,8 @@
 /** Finds unknown and blank fields (*slips*) in a stored policy or fence. The webhook rejects those, but may not have been asked. */
-import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
 import { valueAtFieldPath } from '../text/input/manifests.ts';
 import type { PolicyValidationError } from './policy.ts';
-import { lastAppliedOf, wideningBlanksOf } from './removed-blanks.ts';
-import { slipAt, slipsIn, unknownPathsIn, type CheckedKind } from './slips.ts';
+import { isMarkedInvalid, lastAppliedOf, slipsAppliedTo } from './applied-slips.ts';
+import { firstSlipsIn, slipAt, slipsIn, type CheckedKind, type Slip } from './slips.ts';
 
 /** @param lastValidSpec null if no version has been valid */
 export function storedSlipsOf(
@@ -13,7 +12,7 @@ export function storedSlipsOf(
 ): readonly PolicyValidationError[] {
   const slips = slipsIn(object, kind);
   if (slips.length > 0) return slips;
-  return [...fieldsDroppedFrom(object, kind), ...wideningBlanksOf(object, kind, lastValidSpec)];
+  return [...fieldsDroppedFrom(object, kind), ...slipsAppliedTo(object, kind, lastValidSpec)];
 }
 
 /**
@@ -22,18 +21,11 @@ export function storedSlipsOf(
  */
 function fieldsDroppedFrom(object: unknown, kind: CheckedKind): readonly PolicyValidationError[] {
   if (!isMarkedInvalid(object)) return [];
-  const paths = unknownPathsIn(lastAppliedOf(object), kind);
-  const dropped = paths.filter((path) => valueAtFieldPath(object, path) === undefined);
+  const applied = lastAppliedOf(object);
+  const isDropped = ({ path, isUnknown }: Slip): boolean =>
+    isUnknown && valueAtFieldPath(applied, path) !== null && valueAtFieldPath(object, path) === undefined;
   const remedy = 'apply the corrected file, and in Argo CD sync it by hand';
-  return dropped.map((path) =>
+  return firstSlipsIn(applied, kind, isDropped).map(({ path }) =>
     slipAt(path, `the API server has dropped this unknown field (${kind.adviceOnUnknown(path)}): ${remedy}`),
   );
-}
-
-/** Whether the status says that the present generation is invalid. A policy has a condition for that, and a fence a reason. */
-export function isMarkedInvalid(object: unknown): boolean {
-  const generation = jsonValueAt(object, 'metadata', 'generation');
-  if (jsonValueAt(object, 'status', 'observedGeneration') !== generation) return false;
-  const reasons = listAt(object, 'status', 'conditions').map((each) => textAt(each, 'reason'));
-  return reasons.includes('FieldInvalid') || reasons.includes('Invalid');
 }

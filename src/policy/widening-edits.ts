@@ -1,14 +1,15 @@
 /**
- * Rejects an edit that removes a policy's limit on namespaces, or leaves its `match` or its selector empty. In a patch, a field without a value means
- * "remove it", so a blank line would otherwise widen the policy without leaving a trace.
+ * Rejects an edit that leaves a policy's `match` or its selector empty. In a patch, a field without a value means "remove it", so a blank line
+ * would otherwise widen the policy without leaving a trace.
  */
 import { clusterPolicyDefinition, type ClusterLockPolicySpec } from './api.ts';
+import { hasScope, hasSelector, limitsNamespaces } from './namespace-scope.ts';
 import { faultAt, type PolicyValidationError } from './policy.ts';
-import { selectorAsRequirements } from './selector.ts';
+import { scopeAdvice } from './scope-rule.ts';
 
-const noLimitOnNamespaces = faultAt(
+const lostScope = faultAt(
   ['match', 'namespaces'],
-  "the edit removes the limit on namespaces (to mean all but the excluded ones, write `['*']`, or create a new policy without `match`)",
+  `the edit removes the limit on namespaces (${scopeAdvice})`,
 );
 
 const emptyMatch = faultAt(
@@ -18,7 +19,7 @@ const emptyMatch = faultAt(
 
 const emptySelector = faultAt(
   ['match', 'namespaceSelector'],
-  "the edit leaves it empty (to mean all, delete it and write `match.namespaces: ['*']`)",
+  'the edit leaves it empty (to mean all of `match.namespaces`, delete it)',
 );
 
 /** @param lastValidSpec null if no version has been valid */
@@ -26,28 +27,23 @@ export function faultsOfEdit(
   lastValidSpec: unknown,
   after: ClusterLockPolicySpec,
 ): readonly PolicyValidationError[] {
-  const { namespaces, namespaceSelector } = after.match ?? {};
-  const isExplicit = namespaceSelector === undefined ? namespaces !== undefined : hasSelector(after);
-  if (lastValidSpec === null || isExplicit) return [];
+  const hasEmptySelector = after.match?.namespaceSelector !== undefined && !hasSelector(after);
+  if (lastValidSpec === null || (hasScope(after) && !hasEmptySelector)) return [];
   const before = clusterPolicyDefinition.spec.safeParse(lastValidSpec).data ?? {};
-  if (namespaces === undefined && losesLimit(before, after)) return [noLimitOnNamespaces];
-  if (namespaceSelector !== undefined && hasSelector(before)) return [emptySelector];
+  if (losesLimit(before, after)) return [lostScope];
+  if (hasEmptySelector && hasSelector(before)) return [emptySelector];
   const isEmptied = after.match !== undefined && !hasMatchFields(after) && hasMatchFields(before);
   return isEmptied ? [emptyMatch] : [];
 }
 
-/** @param after neither names nor selects namespaces */
+/** The CRD rejects such an edit. But that of 0.10.0 has stored it if no replica was asked, and it must not come into force with the upgrade. */
 function losesLimit(before: ClusterLockPolicySpec, after: ClusterLockPolicySpec): boolean {
-  if (hasSelector(before) || before.match?.namespaces?.includes('*') === false) return true;
-  return hasExclusion(before) && !hasExclusion(after);
+  const losesExclusions = hasExclusions(before) && !hasExclusions(after);
+  return !hasScope(after) && (limitsNamespaces(before) || losesExclusions);
 }
 
-function hasExclusion({ match }: ClusterLockPolicySpec): boolean {
-  return (match?.excludeNamespaces ?? []).length > 0;
-}
-
-function hasSelector({ match }: ClusterLockPolicySpec): boolean {
-  return selectorAsRequirements(match?.namespaceSelector ?? {}).length > 0;
+function hasExclusions({ match }: ClusterLockPolicySpec): boolean {
+  return match?.excludeNamespaces !== undefined;
 }
 
 function hasMatchFields({ match = {} }: ClusterLockPolicySpec): boolean {

@@ -186,11 +186,10 @@ describe('a policy', () => {
 
   test('without any field is accepted, and stays empty', async () => {
     expect(objectAt(await dryRun('LockPolicy', {}), 'spec')).toEqual({});
-    expect(objectAt(await dryRun('ClusterLockPolicy', {}), 'spec')).toEqual({});
   });
 
   test('gets no defaults in nested fields', async () => {
-    const spec = { candidates: {}, deadHolder: {}, floor: {} };
+    const spec = { match: { namespaces: ['*'] }, candidates: {}, deadHolder: {}, floor: {} };
     expect(objectAt(await dryRun('ClusterLockPolicy', spec), 'spec')).toEqual(spec);
   });
 
@@ -267,7 +266,7 @@ describe('every policy of policies/', () => {
 
 describe('lint', () => {
   /** The rules about what the API server checks, too. */
-  const shared: readonly LintRule[] = ['InvalidObject', 'InvalidValue', 'DuplicateEntry'];
+  const shared: readonly LintRule[] = ['InvalidObject', 'MissingScope', 'InvalidValue', 'DuplicateEntry'];
   const specs = [
     '{ tolerance: }',
     '{ candidates: { holder: } }',
@@ -315,9 +314,12 @@ describe('lint', () => {
     '{ match: { namespaceSelector: [] } }',
     '{ floor: { rules: [{ reason: TransitionsOdd, enforcement: Deny }, { reason: TransitionsOdd, enforcement: Deny }] } }',
     '{ floor: { toleranceMax: } }',
+    '{ match: { namespaceSelector: { matchExpressions: [] } } }',
     '[]',
     'text',
-  ].map((spec) => `metadata: { name: p }\nspec: ${spec}`);
+  ]
+    .flatMap((spec) => [spec, withScope(spec)])
+    .map((spec) => `metadata: { name: p }\nspec: ${spec}`);
   const metadata = [
     '{ name: p, namespace: team }',
     '{ name: p, namespace: }',
@@ -347,7 +349,12 @@ describe('lint', () => {
     '{ name: }',
     '[]',
     '',
-  ].map((each) => `metadata: ${each}\nspec: {}`);
+  ].map((each) => `metadata: ${each}\nspec: { match: { namespaces: [team] } }`);
+
+  function withScope(spec: string): string {
+    if (!spec.includes('match:')) return spec.replace('{', '{ match: { namespaces: [team] },');
+    return spec.includes('namespaces:') ? spec : spec.replace('match: {', 'match: { namespaces: [team],');
+  }
 
   function policiesIn(file: string, text: string): readonly Manifest[] {
     const found = readManifests({ name: file, text });
@@ -414,7 +421,8 @@ describe('users see', () => {
 
   beforeAll(async () => {
     for (const policy of [{ name: 'seen', namespace: name }, { name: 'seen' }]) {
-      const path = await createPolicy(client, policy, { enforcement: 'Warn' });
+      const match = policy.namespace === undefined ? { namespaces: ['*'] } : { names: ['*'] };
+      const path = await createPolicy(client, policy, { match, enforcement: 'Warn' });
       const query = { fieldValidation: 'Strict' };
       await client.request({
         method: 'PATCH',

@@ -51,9 +51,10 @@ afterAll(async () => {
 /** Writes a policy, and returns the milliseconds until the stand-in reflects it. */
 async function timePolicyChange(
   name: string,
-  spec: JsonObject,
+  settings: JsonObject,
   isReflected: (text: string) => boolean,
 ): Promise<number> {
+  const spec = { match: { namespaces: ['*'] }, ...settings };
   const body = { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'ClusterLockPolicy', metadata: { name }, spec };
   const exists = (await findObject(client, `${policies}/${name}`)) !== null;
   const beganAt = performance.now();

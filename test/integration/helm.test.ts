@@ -1,7 +1,7 @@
 /** The life of a Helm release on a real API server, with a leader that writes to the release's objects. It runs with the `helm` in PATH. */
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { patch } from '../../src/kube-client/requests.ts';
 import { namespaces } from '../../src/kube-client/resources.ts';
@@ -13,6 +13,8 @@ import { helm } from '../../tools/helm.ts';
 import { objectsIn, renderedWith } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace } from '../support/kube-client/cluster.ts';
 import { root } from '../project/style/tree.ts';
+import { isInHistory, lastReleaseWithoutScopes } from '../support/releases.ts';
+import { noScope, underFormerCrd } from '../support/scope.ts';
 import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
 import { foreignCrds } from './support/foreign-crds.ts';
@@ -221,6 +223,30 @@ test.for(['true', 'false'])(
     await release('uninstall', 'platform');
   },
 );
+
+describe.runIf(isInHistory(lastReleaseWithoutScopes))('a policy without a scope', { timeout }, () => {
+  const values = (spec: object) => `--set-json=policies=${JSON.stringify([{ name: 'all', spec }])}`;
+  const unscoped = { tolerance: '2s' };
+
+  test('fails an installation before anything changes', async () => {
+    await expect(release('install', 'platform', chart, values(unscoped))).rejects.toThrow(noScope);
+    await expect(release('status', 'platform')).rejects.toThrow('not found');
+  });
+
+  test.for(['true', 'false'])('is upgraded and rolled back, once stored: --server-side=%s', async (side) => {
+    const flags = [`--server-side=${side}`, values(unscoped)];
+    await underFormerCrd(controlPlane.kubeconfig, async () => {
+      await release('install', 'platform', await chartWithHook(), ...flags);
+    });
+    await release('upgrade', 'platform', chart, ...flags);
+    await release('upgrade', 'platform', chart, values({ match: { namespaces: ['*'] }, ...unscoped }));
+    await release('rollback', 'platform');
+    expect((await getObject(client, `${policies}/all`))['spec']).toEqual(unscoped);
+    await release('upgrade', 'platform', chart, policy('b'));
+    expect(await policyNames()).toEqual(['b']);
+    await release('uninstall', 'platform');
+  });
+});
 
 test('an upgrade updates outdated CRDs, once the release owns them', { timeout }, async () => {
   await release('install', 'platform', chart);

@@ -110,7 +110,8 @@ test(
 
 test('replicas write the status of policies of both kinds', { timeout: 120_000 }, async () => {
   for (const policy of [{ name: 'rights' }, { name: 'rights', namespace: 'team' }]) {
-    const path = await createPolicy(client, policy, { tolerance: '1s' });
+    const match = policy.namespace === undefined ? { namespaces: ['*'] } : { names: ['*'] };
+    const path = await createPolicy(client, policy, { match, tolerance: '1s' });
     await vi.waitFor(async () => {
       const found = await getObject(client, path);
       expect(listAt(objectAt(found, 'status'), 'conditions')).not.toEqual([]);

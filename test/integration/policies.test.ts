@@ -331,7 +331,7 @@ describe('the webhook configuration', () => {
     await accepted(clientGo(cluster.admin).create(lock, { holder: 'a', durationS: 60 }));
     const theft = (): Promise<Answer> =>
       cluster.admin.patch(lock, 'merge', { spec: { holderIdentity: 'b' } }, { dryRun: true });
-    await put(clusterPolicy('all'), { enforcement: 'Deny' });
+    await put(clusterPolicy('all'), { match: { namespaces: ['*'] }, enforcement: 'Deny' });
     expect((await theft()).status).toBe(200);
     await put(clusterPolicy('system'), { match: { namespaces: ['kube-system'] }, enforcement: 'Deny' });
     await vi.waitFor(
@@ -363,7 +363,7 @@ describe('the Leases of nodes', () =>
 describe('a floor', () =>
   it('overrides a weaker policy of a namespace', async () => {
     const lock = await held();
-    await put(clusterPolicy('floor'), { floor: { enforcement: 'Warn' } });
+    await put(clusterPolicy('floor'), { match: { namespaces: ['*'] }, floor: { enforcement: 'Warn' } });
     await put(local('team'), { enforcement: 'Audit' });
     await vi.waitFor(async () => {
       const { status: code, warnings } = await tryTheft(lock);

@@ -14,6 +14,7 @@ import {
   lastReleaseWithSlips,
   type BuiltRelease,
 } from '../support/releases.ts';
+import { withScopes } from '../support/scope.ts';
 import { auditing, byHelm, byKubectl, kubectl } from '../support/slips.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';
 import { patience, thisCheckout } from './support/fail-closed.ts';
@@ -157,7 +158,7 @@ describe.runIf(isInHistory(lastReleaseWithSlips))('slips that 0.9.0 has stored',
     const inForce = ['correct', 'line-added', 'blank', 'helm-misspelt'];
     const backup = await kubectl(kubeconfig, ['get', 'clusterlockpolicies', ...inForce, '-o=yaml']);
     await kubectl(kubeconfig, ['delete', 'clusterlockpolicies', ...inForce]);
-    await kubectl(kubeconfig, [verb, '-f', '-'], backup);
+    await kubectl(kubeconfig, [verb, '-f', '-'], await withScopes(backup));
     for (const name of inForce) await untilChecked(name);
     await expectAsStored();
   });

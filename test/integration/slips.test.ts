@@ -13,16 +13,17 @@ const tools: readonly (readonly [string, Tool])[] = [
   ['server-side', byKubectl('apply', '--server-side')],
   ['helm', byHelm],
 ];
+/** Each has a scope, so the CRD lets it pass. */
 const slips = [
-  ['misspelt', { match: { namespace: ['lab'] } }],
-  ['blank', { match: { namespaces: null } }],
-  ['unindented', { match: null, namespaces: ['lab'] }],
-  ['blank-label', { match: { namespaceSelector: { matchLabels: { stage: null } } } }],
+  ['misspelt', { match: { namespaces: ['*'], namespacesSelector: { matchLabels: { stage: 'lab' } } } }],
+  ['blank', { match: { namespaces: ['*'], namespaceSelector: null } }],
+  ['unindented', { match: { namespaces: ['*'] }, namespaceSelector: { matchLabels: { stage: 'lab' } } }],
+  ['blank-label', { match: { namespaces: ['*'], namespaceSelector: { matchLabels: { stage: null } } } }],
 ] as const;
 const cases = tools.flatMap(([tool, apply]) =>
   slips.map(([slip, spec]) => [`${tool}-${slip}`, apply, spec] as const),
 );
-const correct = { match: { namespaces: ['lab'] } };
+const correct = { match: { namespaces: ['*'], namespaceSelector: { matchLabels: { stage: 'lab' } } } };
 const namesField = /spec\.(match\.)?namespace/;
 
 let installation: Installation;
@@ -46,6 +47,7 @@ beforeAll(async () => {
   installation = await Installation.start();
   ({ kubeconfig } = installation.cluster.controlPlane);
   for (const name of ['lab', 'shop']) await run('create', 'namespace', name);
+  await run('label', 'namespace/lab', 'stage=lab');
   lock = await installation.hold('shop');
 }, timeout);
 
@@ -92,6 +94,12 @@ describe('what is written while no replica runs', { timeout }, () => {
     expect(await installation.steal('lab', await installation.hold('lab'))).toBeNull();
     expect((await installation.lockwarden('status')).stdout).toMatch(namesField);
     await untilReadyIs('Invalid', 'lockfence/orders', '-n=lab');
+  });
+
+  it.each(['create', 'apply'])('cannot be restored from its export with `kubectl %s`', async (verb) => {
+    const policy = 'clusterlockpolicy/unasked-kubectl-blank';
+    const exported = (await run('get', policy, '-o=json')).replaceAll('unasked-', 'restored-');
+    await expect(kubectl(kubeconfig, [verb, '-f', '-'], exported)).rejects.toThrow('export of an invalid');
   });
 
   it('can be labelled', async () =>

@@ -99,7 +99,10 @@ describe('linting large input takes only seconds:', () => {
     const text = many(5_000, (i) =>
       policy(`match: { names: [p${i}-*] }\ntolerance: 2s`, `name: p${i}, namespace: team-${i % 1_000}`),
     );
-    const findings = findWithin(15_000, `${text}---\n${clusterPolicy('floor: { toleranceMax: 1s }')}`);
+    const findings = findWithin(
+      15_000,
+      `${text}---\n${clusterPolicy('match: { namespaces: [team-*] }\nfloor: { toleranceMax: 1s }')}`,
+    );
     expect(findings.map(({ rule }) => rule)).toEqual(Array(5_000).fill('BelowFloor'));
   });
 

@@ -398,6 +398,7 @@ describe('a suite on a cluster', () => {
       });
       await install('LockPolicy', 'ours', { enforcement: 'Audit' }, 'default');
       await install('ClusterLockPolicy', 'mine', {
+        match: { namespaces: ['*'] },
         conditions: [{ name: 'never', expression: 'false' }],
         floor: { enforcement: 'Deny', exemptions: 'Forbidden' },
       });

@@ -234,7 +234,7 @@ describe('under a parent application of Argo CD', { tags: 'trial' }, () => {
       await platform.configurePolicies({ syncPolicy });
       await writePolicyFile({ match: { namespace: ['batch'] }, enforcement: 'Audit' });
       await platform.commit();
-      await untilSyncSays('policies', 'did you mean `namespaces`');
+      await untilSyncSays('policies', '`spec.match` has a misspelt or blank field');
       await leaders.untilProtected('batch');
       await platform.terminate('policies');
       await correctAndRemove('policies', writePolicyFile);
@@ -252,8 +252,8 @@ describe('under a parent application of Argo CD', { tags: 'trial' }, () => {
   });
 
   test.for([
-    { match: { namespace: ['batch'] }, field: 'spec.match.namespace: unknown field' },
-    { match: { namespaces: null }, field: 'spec.match.namespaces: it has no value' },
+    { match: { namespaces: ['*'], name: ['other'] }, field: 'spec.match.name: unknown field' },
+    { match: { namespaces: ['*'], names: null }, field: 'spec.match.names: it has no value' },
   ])('a policy that is stored during a suspension is Degraded: $field', async ({ match, field }) => {
     await lockwarden('suspend', '--reason=trial');
     await writePolicyFile({ match, enforcement: 'Audit' });

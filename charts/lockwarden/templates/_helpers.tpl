@@ -5,6 +5,15 @@ true
 {{- end -}}
 {{- end -}}
 
+{{- /* Not empty if the `spec` of a ClusterLockPolicy names or selects namespaces. */ -}}
+{{- define "lockwarden.hasScope" -}}
+{{- $match := .match | default dict -}}
+{{- $selector := $match.namespaceSelector | default dict -}}
+{{- if or $match.namespaces $selector.matchLabels $selector.matchExpressions -}}
+true
+{{- end -}}
+{{- end -}}
+
 {{- /* Not empty if the object that `lookup` found belongs to this release. The argument is (list $ OBJECT). */ -}}
 {{- define "lockwarden.isOfRelease" -}}
 {{- $release := (first .).Release -}}

@@ -45,6 +45,12 @@ it would delete the policy. Such a policy gets the annotations in $kept, until i
 {{- $key := print (.namespace | default "") "/" .name }}
 {{- $found := get $stored $key | default dict }}
 {{- $_ := unset $stored $key }}
+{{- if and (eq $kind "ClusterLockPolicy") (not (include "lockwarden.hasScope" .spec)) (include "lockwarden.hasCluster" $) }}
+{{- /* Fail before anything changes. A stored policy needs no scope, and without a cluster only the CRD can tell whether it is new. */}}
+{{- if not (and ($.Capabilities.APIVersions.Has "lockwarden.dev/v1alpha1/ClusterLockPolicy") (lookup "lockwarden.dev/v1alpha1" $kind "" .name)) }}
+{{- fail (printf "the ClusterLockPolicy %q in policies must say where it applies: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`" .name) }}
+{{- end }}
+{{- end }}
 {{- $has := dig "metadata" "annotations" dict $found }}
 ---
 {{- if $lacksCrd }}
@@ -65,6 +71,10 @@ items:
 {{- /* What remains was dropped from the values. A hook replaces it by a copy without `keep`, which the upgrade then deletes. */}}
 {{- range $stored }}
 {{- if hasKey .metadata.annotations $mark }}
+{{- if and (eq $kind "ClusterLockPolicy") (not (include "lockwarden.hasScope" .spec)) }}
+{{- /* The copy is a new policy, so it needs a scope. */}}
+{{- $_ := merge .spec (dict "match" (dict "namespaces" (list "*"))) }}
+{{- end }}
 ---
 {{ include "lockwarden.policy" (list $kind (merge (pick . "spec") .metadata) (merge (dict "helm.sh/hook" "pre-upgrade") $ownership)) }}
 {{- end }}

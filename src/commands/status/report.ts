@@ -47,6 +47,7 @@ import {
   invalidPoliciesIn,
   lockoutPoliciesIn,
   openFloorsIn,
+  unscopedPoliciesIn,
   type InvalidPolicy,
   type LockoutPolicy,
 } from '../../inspect/cluster/checks/policy-problems.ts';
@@ -114,6 +115,8 @@ export interface ClusterStatus {
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
   /** The policies whose floor lets teams turn their protection off; absent if none is known. */
   readonly openFloors?: readonly string[];
+  /** The ClusterLockPolicies without a scope, which cannot be created again; absent if none is known. */
+  readonly unscopedPolicies?: readonly string[];
   /** The namespaces on which the label `lockwarden.dev/enforcement` has no effect; absent if none is known. */
   readonly ignoredLabels?: readonly IgnoredLabel[];
   readonly locks: {
@@ -176,6 +179,7 @@ export function clusterStatusOf(
   const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, team);
   const suspendedNamespaces = namespaceSuspensionsIn(snapshot);
   const openFloors = openFloorsIn(context.policies);
+  const unscopedPolicies = unscopedPoliciesIn(context.policies);
   const ignoredLabels = ignoredLabelsIn(snapshot, team);
   return {
     namespace: objects.namespace,
@@ -209,6 +213,7 @@ export function clusterStatusOf(
     riskyPolicies: lockoutPoliciesIn(context.policies),
     ...(unmatchedPolicies.length > 0 && { unmatchedPolicies }),
     ...(openFloors.length > 0 && { openFloors }),
+    ...(unscopedPolicies.length > 0 && { unscopedPolicies }),
     ...(ignoredLabels.length > 0 && { ignoredLabels }),
     locks: {
       count: rows.length,

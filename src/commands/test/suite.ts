@@ -189,8 +189,8 @@ class SuiteReader {
     const manifests = [...[...this.#manifests.values()].flat(), ...this.#inline];
     for (const finding of this.#run.once(lintInSuite, manifests, this.#sourcesKey())) {
       const { file, line, column, rule } = finding;
-      // To test a floor, a suite needs inline policies that go below it, so these get no warning.
-      if (rule === 'BelowFloor' && file === this.#path) continue;
+      // Inline policies are never applied as they are, and to test a floor they must go below it.
+      if (file === this.#path && ['MissingScope', 'BelowFloor'].includes(rule)) continue;
       const list = rule === 'DuplicatePolicy' ? this.#faults : this.#warnings;
       list.push({ file, line, column, message: describeLintFinding(finding) });
     }

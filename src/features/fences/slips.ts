@@ -8,7 +8,6 @@ const schema = jsonSchemaOfKind(lockFenceKind);
 
 export const checkedFenceKind: CheckedKind = {
   schema,
-  scopeFields: ['writes', 'enforcement'],
   adviceOnUnknown: (path) => adviceOnField(path, schema),
   adviceOnBlank: () => fillOrDelete,
 };

@@ -58,10 +58,43 @@ function* lintAgainstOthers(
 const assumedSelectorsMax = 8;
 
 /**
- * Lints a policy together with the others in the files. Files often lack the Namespace, whose labels decide whether a floor applies. Lint
- * then also reports what would happen if the ClusterLockPolicy's selector matched.
+ * Lints a policy together with the others in the files. 0.9.0 has stored a floor without `enforcement` as one of `Audit`, and applying the
+ * file again leaves that in place. Files cannot show it, so a remark that depends on it says so.
  */
 export function lintAgainstFiles(
+  policy: Policy,
+  all: readonly Policy[],
+  context: LintContext,
+): readonly LintRemark[] {
+  const remarks = lintAssumingLabels(policy, all, context);
+  if (remarks.length === 0 || !all.some(hasImplicitFloor)) return remarks;
+  const ifStored = lintAssumingLabels(policy, all.map(withAuditFloor), context);
+  const certain = new Set(ifStored.map(({ message }) => message));
+  return remarks.map((remark) =>
+    remark.rule !== 'BelowFloor' || certain.has(remark.message)
+      ? remark
+      : {
+          ...remark,
+          message: `${remark.message}, unless 0.9.0 has stored that floor, which then has \`Audit\``,
+          suggestion: `${remark.suggestion}; to be certain, give the floor an \`enforcement\``,
+        },
+  );
+}
+
+function hasImplicitFloor({ spec: { floor } }: Policy): boolean {
+  return floor !== undefined && floor.enforcement === undefined;
+}
+
+function withAuditFloor(policy: Policy): Policy {
+  if (!hasImplicitFloor(policy)) return policy;
+  return { ...policy, spec: { ...policy.spec, floor: { ...policy.spec.floor, enforcement: 'Audit' } } };
+}
+
+/**
+ * Files often lack the Namespace, whose labels decide whether a floor applies. This then also reports what would happen if the
+ * ClusterLockPolicy's selector matched.
+ */
+function lintAssumingLabels(
   policy: Policy,
   all: readonly Policy[],
   context: LintContext,

@@ -7,7 +7,7 @@ import { policyDurationPattern } from '../../policy/duration.ts';
 import { adviceOnPolicyField, policySchemas, schemaAt } from '../../policy/field-advice.ts';
 import { formatFieldPath, type PolicyValidationError } from '../../policy/policy.ts';
 import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
-import { blankPathsIn, checkedPolicyKinds, type CheckedKind } from '../../policy/slips.ts';
+import { checkedPolicyKinds, firstSlipsIn, type CheckedKind } from '../../policy/slips.ts';
 import { spellingAdvice, quotedList, type LintRemark } from './finding.ts';
 
 type Kind = keyof typeof policySchemas;
@@ -23,7 +23,7 @@ export function* lintFields(
 ): Generator<LintRemark> {
   yield* metadataRemarks(value, kind);
   for (const { path } of unknownFields(value, policySchemas[kind])) yield unknownField(path, kind);
-  for (const path of blankPathsIn(value, checkedPolicyKinds[kind]))
+  for (const { path } of firstSlipsIn(value, checkedPolicyKinds[kind], ({ isUnknown }) => !isUnknown))
     yield blankField(path, checkedPolicyKinds[kind]);
   yield* duplicates(value, policySchemas[kind], []);
   for (const fault of faults) yield faultRemark(fault, value, kind);

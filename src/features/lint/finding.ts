@@ -16,6 +16,8 @@ export const lintRules = {
   BlankField: 'error',
   /** The status of an export says that the object was invalid. */
   InvalidExport: 'error',
+  /** A ClusterLockPolicy neither names nor selects namespaces. */
+  MissingScope: 'error',
   /** Many clients drop labels when they renew, so locks cannot be selected by them. */
   LabelSelection: 'error',
   InvalidValue: 'error',
@@ -59,7 +61,7 @@ export const lintRules = {
   /** A condition rejects the holder's own release, or its renewal with a shorter lease. */
   RejectsHolder: 'warning',
   ExcludesNothing: 'warning',
-  /** A policy's `match` or a fence's `objects` is present but empty, so it selects everything. */
+  /** A LockPolicy's `match` or a fence's `objects` is present but empty, so it selects everything. */
   EmptyMatch: 'warning',
   /** A name pattern such as `orders.*` seems to be meant as a regular expression. */
   RegularExpression: 'warning',

@@ -9,7 +9,7 @@ import { allViolationReasons, type ViolationReason } from '../../core/reasons.ts
 import { matchesEveryName } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import { selectorAsRequirements } from '../../policy/selector.ts';
+import { hasSelector } from '../../policy/namespace-scope.ts';
 import { namesOf, namespacesOf, resolveExampleLocks, type LintContext } from './example-locks.ts';
 import type { LintRemark } from './finding.ts';
 
@@ -49,9 +49,10 @@ function relaxedReasonsOf({ ref, layer }: Policy): readonly ViolationReason[] {
 }
 
 function coversCluster(policy: Policy): boolean {
-  const hasSelector = selectorAsRequirements(policy.spec.match?.namespaceSelector ?? {}).length > 0;
   return (
-    !hasSelector && namespacesOf(policy).some(matchesEveryName) && namesOf(policy).some(matchesEveryName)
+    !hasSelector(policy.spec) &&
+    namespacesOf(policy).some(matchesEveryName) &&
+    namesOf(policy).some(matchesEveryName)
   );
 }
 

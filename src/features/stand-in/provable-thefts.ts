@@ -16,6 +16,7 @@ import {
 } from '../../policy/built-in.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { matchesPattern } from '../../policy/pattern.ts';
+import { limitsNamespaces } from '../../policy/namespace-scope.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { all, celList, celString, not } from '../../webhook/registration/cel.ts';
@@ -150,7 +151,7 @@ function fillTable({ classes, others }: StandInScope, store: Store, defaults: st
 function rankOf(policies: readonly Policy[]): number {
   const shaping = policies.filter(policyAffectsStandIn);
   if (shaping.every(isClusterPolicy)) return 0;
-  return shaping.some(({ spec: { match } }) => match?.namespaces ?? match?.namespaceSelector) ? 1 : 2;
+  return shaping.some(({ spec }) => limitsNamespaces(spec)) ? 1 : 2;
 }
 
 /**

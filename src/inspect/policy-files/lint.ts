@@ -13,6 +13,7 @@ import { PolicyStore } from '../../policy/store.ts';
 import { checkedPolicyKinds, slipsIn } from '../../policy/slips.ts';
 import { lintEmptyMatch } from '../../features/lint/empty-match.ts';
 import { lintInvalidExport } from '../../features/lint/invalid-export.ts';
+import { lintMissingScope } from '../../features/lint/missing-scope.ts';
 import { lintAgainstFiles } from '../../features/lint/combinations.ts';
 import { lintConflicts, type PolicyFromFile } from '../../features/lint/conflicts.ts';
 import {
@@ -26,7 +27,7 @@ import { lintRequiredSettings } from '../../features/lint/needs.ts';
 import { PolicyNeighbours } from '../../features/lint/neighbours.ts';
 import { lintRegularExpressions } from '../../features/lint/patterns.ts';
 import { lintSinglePolicy } from '../../features/lint/policy-remarks.ts';
-import { isPolicy, lintDroppedNamespace, readPolicy } from './read-policy.ts';
+import { isPolicy, readPolicy } from './read-policy.ts';
 import { lintStillRejected, namedNamespacesOf } from '../../features/lint/still-rejected.ts';
 import { lintAccountsAsUsers, lintMisspeltCandidates } from '../../features/lint/subjects.ts';
 import { candidateAccountsOf } from '../../enforcing/reelection.ts';
@@ -117,7 +118,10 @@ export function loadPoliciesFromFiles(files: readonly SourceFile[], ownNamespace
   for (const [name, labels] of namespaces) store.putNamespace(name, labels);
   for (const policy of policies.values()) store.put(policy);
   const withSelector = [...policies.values()].filter(({ spec }) => spec.match?.namespaceSelector);
-  const errors = sortByPlace(findings, files).filter(({ severity }) => severity === 'error');
+  // A cluster may still have a policy without a scope, so an export with one can be used.
+  const errors = sortByPlace(findings, files).filter(
+    ({ severity, rule }) => severity === 'error' && rule !== 'MissingScope',
+  );
   return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
 }
 
@@ -229,10 +233,10 @@ function lintAlone(manifest: Manifest, namespaces: LintNamespaces): CheckedPolic
 
 function* remarksOn(policy: PolicyFromFile, ownNamespace: string): Generator<Iterable<LintRemark>> {
   const { value } = policy.manifest;
-  yield lintDroppedNamespace(policy, ownNamespace);
   yield lintInvalidExport(value);
   // Without its blank or unknown fields a `match` may seem empty, and those have their own errors.
-  if (slipsIn(value, checkedPolicyKinds[policy.ref.kind]).length === 0) yield lintEmptyMatch(policy);
+  if (slipsIn(value, checkedPolicyKinds[policy.ref.kind]).length === 0)
+    yield [...lintEmptyMatch(policy), ...lintMissingScope(policy)];
   yield lintRegularExpressions(policy);
   yield* lintSinglePolicy(policy, ownNamespace);
 }

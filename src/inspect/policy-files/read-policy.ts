@@ -2,7 +2,7 @@
 import { quoteValue, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import { apiGroup, apiVersion } from '../../policy/api.ts';
-import { withoutNulls } from '../../policy/removed-blanks.ts';
+import { withoutNulls } from '../../policy/applied-slips.ts';
 import { parsePolicy } from '../../policy/policy.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
 import { lintFields } from '../../features/lint/fields.ts';
@@ -31,26 +31,6 @@ export function readPolicy(
   const parsed = parsePolicy({ ref, generation: 1, spec: withoutNulls(manifest.value['spec']) });
   const remarks = lintFields(manifest, ref.kind, parsed.ok ? [] : parsed.faults);
   return { policy: parsed.ok ? { ...parsed.policy, manifest } : null, remarks };
-}
-
-/**
- * Warns of a `metadata.namespace` that seems to limit a ClusterLockPolicy. Only a file shows it: kubectl and the API server drop it before
- * any webhook is asked. Some tools add one to every manifest, so lockwarden's own is fine, and so is any beside a choice of namespaces.
- */
-export function* lintDroppedNamespace(
-  { ref, spec, manifest }: PolicyFromFile,
-  ownNamespace: string,
-): Generator<LintRemark> {
-  const path = ['metadata', 'namespace'];
-  const namespace = valueAtFieldPath(manifest.value, path) ?? '';
-  if (ref.kind !== 'ClusterLockPolicy' || namespace === '' || namespace === ownNamespace) return;
-  if ((spec.match?.namespaces ?? spec.match?.namespaceSelector) !== undefined) return;
-  yield {
-    rule: 'NeedsSetting',
-    path,
-    message: `a ClusterLockPolicy has no namespace, so this one holds in the whole cluster, and not only in ${quoteValue(namespace)}`,
-    suggestion: 'name the namespace in `spec.match.namespaces`; if you mean the whole cluster, remove it',
-  };
 }
 
 function isKind(kind: unknown): kind is PolicyRef['kind'] {

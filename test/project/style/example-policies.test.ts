@@ -117,7 +117,7 @@ describe.each([...bundled, ...inPages])('$object.metadata.name in $path', ({ obj
 });
 
 it('a mistake gets a warning from both', () => {
-  const object = policyOf({ spec: { match: { excludeNamespaces: ['lab'] } } });
+  const object = policyOf({ spec: { match: { namespaces: ['*'], excludeNamespaces: ['lab'] } } });
   expect(findingsOfLint(object)).toHaveLength(1);
   expect(findingsOfWebhook(exportOf(object))).toHaveLength(1);
 });

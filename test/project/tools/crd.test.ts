@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { clusterPolicyDefinition, lockPolicyDefinition } from '../../../src/policy/api.ts';
 import { buildCrd } from '../../../tools/schemas/crd.ts';
 import type { JsonSchema } from '../../../src/text/input/json-schema.ts';
-import { editorSchemaOf } from '../../../src/policy/json-schema.ts';
+import { fileSchemaOf } from '../../../tools/schemas/editor.ts';
 import { parsePolicy } from '../../../src/policy/policy.ts';
 import { generated } from '../../../tools/generate.ts';
 import { files, read } from '../style/tree.ts';
@@ -72,7 +72,7 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
     const allowed = new Set([
       ...['description', 'type', 'format', 'enum', 'default', 'pattern', 'required', 'properties', 'items'],
       ...['minimum', 'minLength', 'maxLength', 'minItems', 'maxItems', 'additionalProperties'],
-      ...['nullable', 'x-kubernetes-preserve-unknown-fields'],
+      ...['nullable', 'x-kubernetes-map-type', 'x-kubernetes-preserve-unknown-fields'],
       ...['x-kubernetes-list-type', 'x-kubernetes-list-map-keys', 'x-kubernetes-validations'],
     ]);
     for (const [path, schema] of schemas) {
@@ -124,7 +124,7 @@ describe('a rule in CEL', () => {
 
 describe('the schema for editors', () => {
   const accepts = (kind: (typeof kinds)[number], object: object): boolean =>
-    z.fromJSONSchema(editorSchemaOf(kind) as z.core.JSONSchema.JSONSchema).safeParse(object).success;
+    z.fromJSONSchema(fileSchemaOf(kind) as z.core.JSONSchema.JSONSchema).safeParse(object).success;
   const policy = (change: object = {}): object => ({
     apiVersion: 'lockwarden.dev/v1alpha1',
     kind: 'LockPolicy',
@@ -135,8 +135,19 @@ describe('the schema for editors', () => {
 
   it('accepts a policy', () => {
     expect(accepts(lockPolicyDefinition, policy())).toBe(true);
-    expect(accepts(clusterPolicyDefinition, policy({ kind: 'ClusterLockPolicy' }))).toBe(true);
   });
+
+  it.each([
+    [{ namespaces: ['*'] }, true],
+    [{ namespaceSelector: { matchLabels: { stage: 'lab' } } }, true],
+    [{ namespaceSelector: { matchExpressions: [] } }, false],
+    [{ names: ['orders'] }, false],
+    [undefined, false],
+  ])('accepts a ClusterLockPolicy with the match %j: %s', (match, isAccepted) =>
+    expect(accepts(clusterPolicyDefinition, policy({ kind: 'ClusterLockPolicy', spec: { match } }))).toBe(
+      isAccepted,
+    ),
+  );
 
   it.each<[string, object]>([
     ['another kind', { kind: 'ClusterLockPolicy' }],

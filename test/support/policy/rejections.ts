@@ -7,7 +7,7 @@ export interface Rejection {
   readonly spec: object;
   readonly field: string;
   readonly message: string;
-  /** Whether parsePolicy lets it pass, because it does no harm. */
+  /** Whether parsePolicy lets it pass, because it does no harm, or may be stored. */
   readonly harmless?: true;
 }
 
@@ -27,6 +27,14 @@ const byBoth = [
 ] as const;
 
 const ofCluster: readonly Omit<Rejection, 'kind'>[] = [
+  {
+    name: 'no scope',
+    spec: {},
+    field: 'spec',
+    message:
+      "a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`",
+    harmless: true,
+  },
   {
     name: 'In without values',
     spec: {

@@ -48,6 +48,7 @@ describe('a replica that starts, or a command', () => {
   const correct = auditing({ namespaces: ['batch'] });
   const misspelt = auditing({ namespace: ['batch'] });
   const blank = auditing({ namespaces: null });
+  const noSpace = auditing({ 'namespaces:batch': null });
   const empty = auditing({});
 
   interface Circumstances {
@@ -81,6 +82,7 @@ describe('a replica that starts, or a command', () => {
     ['an unknown field', misspelt, {}, 'namespace: unknown field'],
     ['a blank field', blank, {}, 'namespaces: it has no value'],
     ['a blank field that kubectl has removed', empty, { applied: blank }, 'namespaces: it has no value'],
+    ['an unknown field that kubectl has removed', empty, { applied: noSpace }, 'namespaces:batch: unknown'],
     ['a field that was dropped', empty, { applied: misspelt, invalid: 2 }, 'namespace: the API server'],
   ])('with %s', (_, spec, circumstances, error) => {
     it('gives a new policy no effect', () => {
@@ -100,6 +102,36 @@ describe('a replica that starts, or a command', () => {
     const { why, auditOnlyIn } = read(empty, { lastValid: [1, correct] });
     expect(auditOnlyIn).toEqual(['batch']);
     expect(why).toContain('removes the limit on namespaces');
+  });
+
+  it.each([
+    ['spec.leaseDuration.max', { leaseDuration: {} }, { leaseDuration: { max: null } }],
+    ['spec.leaseDuration', {}, { leaseDuration: null }],
+    ['spec.leaseDuratio', {}, { leaseDuratio: null }],
+  ])('keeps the last valid version if kubectl has removed %s', (field, stored, applied) => {
+    const lastValid = [1, { ...correct, leaseDuration: { max: '60s' } }] as const;
+    const { why } = read({ ...correct, ...stored }, { applied: { ...correct, ...applied }, lastValid });
+    expect(why).toMatch(new RegExp(`${field}: .* generation 1 stays in force`));
+  });
+
+  it('finds a blank field behind many that have changed nothing', () => {
+    const others =
+      'profile rules tolerance leaseDuration candidates deletion exempt conditions floor deadHolder';
+    const blanks = Object.fromEntries(others.split(' ').map((field) => [field, null]));
+    const applied = { ...blanks, ...auditing({ namespaces: ['batch'], names: null }) };
+    const lastValid = [1, auditing({ namespaces: ['batch'], names: ['orders'] })] as const;
+    expect(read(correct, { applied, lastValid }).why).toContain('spec.match.names: it has no value');
+  });
+
+  it('gives no effect to the applied export of an invalid policy', () => {
+    const status = { observedGeneration: 2, conditions: [{ reason: 'FieldInvalid' }] };
+    const applied = JSON.stringify({
+      kind,
+      metadata: { name: ref.name, generation: 2 },
+      spec: empty,
+      status,
+    });
+    expect(read(empty, { applied }).auditOnlyIn).toEqual([]);
   });
 
   it('keeps in force what an earlier version has accepted', () => {

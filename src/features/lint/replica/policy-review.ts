@@ -15,7 +15,7 @@ import { lintStillRejected } from '../still-rejected.ts';
 import { lintAccountsAsUsers } from '../subjects.ts';
 import { asUnchecked, jsonValueAt } from '../../../core/locks/json.ts';
 import { faultsOfEdit } from '../../../policy/widening-edits.ts';
-import { blanksAppliedBy } from '../../../policy/removed-blanks.ts';
+import { slipsAppliedBy } from '../../../policy/applied-slips.ts';
 import { checkedPolicyKinds, slipsIn, type CheckedKind } from '../../../policy/slips.ts';
 import { describeFault, parsePolicy, type Policy } from '../../../policy/policy.ts';
 import { leasesOnlyReason } from '../../../policy/leases-only.ts';
@@ -102,10 +102,10 @@ export class PolicyAdmissionLinter {
   #reviewAs({ fields, review }: ReviewedKind, request: AdmissionRequest): DeclarationReview {
     const slips = slipsIn(request.object, fields);
     if (slips.length > 0) return { errors: slips.map(describeFault), warnings: [] };
-    const blanks = blanksAppliedBy(request, fields);
+    const applied = slipsAppliedBy(request, fields);
     const { errors, warnings } = this.#withinBudget(request, review);
-    // A blank field comes with other errors only if it is their cause.
-    return { errors: blanks.length > 0 ? blanks.map(describeFault) : errors, warnings };
+    // A slip comes with other errors only if it is their cause.
+    return { errors: applied.length > 0 ? applied.map(describeFault) : errors, warnings };
   }
 
   /** Runs the review unless the namespace's budget of time is used up. Each millisecond spent takes `restFactor` milliseconds to refill. */

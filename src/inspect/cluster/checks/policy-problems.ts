@@ -2,6 +2,7 @@
 import { describePolicy } from '../../../policy/policy-ref.ts';
 import { realPoliciesIn, type LoadedPolicies } from '../snapshot/loaded-policies.ts';
 import { hasOpenFloor } from '../../../policy/floor.ts';
+import { lacksScope } from '../../../policy/namespace-scope.ts';
 import { describeFault } from '../../../policy/policy.ts';
 import type { InvalidFence } from '../snapshot/snapshot.ts';
 
@@ -97,5 +98,15 @@ export function describeInvalidPolicies({
 export function openFloorsIn({ store }: LoadedPolicies): readonly string[] {
   return realPoliciesIn(store)
     .filter(({ inForce }) => inForce !== null && hasOpenFloor(inForce))
+    .map(({ ref }) => describePolicy(ref));
+}
+
+/**
+ * The valid ClusterLockPolicies without a scope. They stay in force, but cannot be created again. An invalid one is left out, because its
+ * author may not have meant the whole cluster.
+ */
+export function unscopedPoliciesIn({ store }: Pick<LoadedPolicies, 'store'>): readonly string[] {
+  return realPoliciesIn(store)
+    .filter(({ inForce, faults }) => inForce !== null && faults.length === 0 && lacksScope(inForce))
     .map(({ ref }) => describePolicy(ref));
 }

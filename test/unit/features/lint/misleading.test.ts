@@ -70,10 +70,9 @@ it.each([
   ['staging', 'match: { names: [orders] }', true],
   ['staging', 'match: { namespaces: [staging] }', false],
   ['staging', 'match: { namespaceSelector: { matchLabels: { a: b } } }', false],
-  ['lockwarden-system', 'enforcement: Warn', false],
-])('a ClusterLockPolicy in %s with %s is warned of: %s', (namespace, spec, isWarned) =>
+])('a ClusterLockPolicy in %s with %s lacks a scope: %s', (namespace, spec, isWarned) =>
   expect(said(policy(spec, `name: c, namespace: ${namespace}`, 'ClusterLockPolicy'))).toMatch(
-    isWarned ? /^NeedsSetting: .*the whole cluster, and not only in `staging`/ : /^$/,
+    isWarned ? /^MissingScope: .*does not limit a ClusterLockPolicy to `staging`/ : /^$/,
   ),
 );
 
@@ -88,19 +87,28 @@ it.each([
   expect(said(policy(`candidates: { serviceAccounts: [${names}] }`), account)).toMatch(expected);
 });
 
+it.each([
+  ['{}', 'enforcement: Audit', true],
+  ['{ enforcement: Deny }', 'enforcement: Audit', false],
+  ['{}', 'exempt: { users: [sam] }', false],
+])('under the floor %s, what becomes of %s depends on who has stored it: %s', (floor, spec, depends) => {
+  const remarks = said(clusterPolicy(`match: { namespaces: [team] }\nfloor: ${floor}`), policy(spec));
+  expect(remarks).toMatch(/^BelowFloor: /);
+  expect(remarks.includes('unless 0.9.0 has stored that floor')).toBe(depends);
+});
+
 describe('a `match`', () => {
   it.each([
-    ['{}', 'all locks of the whole cluster'],
-    ['{ namespaceSelector: {} }', 'every namespace'],
-    ['{ namespaceSelector: {}, names: [a] }', 'every namespace'],
-    ['{ namespaceSelector: { matchLabels: {}, matchExpressions: [] } }', 'every namespace'],
-  ])('%s covers %s', (match, covered) =>
-    expect(said(clusterPolicy(`match: ${match}`))).toContain(`is empty, so the policy covers ${covered};`),
+    '{}',
+    '{ excludeNamespaces: [a] }',
+    '{ namespaceSelector: {}, names: [a] }',
+    '{ namespaceSelector: { matchLabels: {}, matchExpressions: [] } }',
+  ])('%s is no scope', (match) =>
+    expect(said(clusterPolicy(`match: ${match}\ndeletion: Deny`))).toMatch(/^MissingScope: .*\['\*']/),
   );
 
   it.each([
     '{ namespaces: ["*"] }',
-    '{ excludeNamespaces: [a] }',
     '{ namespaces: [a], namespaceSelector: {} }',
     '{ namespaceSelector: { matchLabels: { a: "" } } }',
   ])('%s says what it selects', (match) =>

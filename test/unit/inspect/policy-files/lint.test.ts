@@ -140,7 +140,7 @@ describe('lint', () => {
   });
 
   it('checks the policies of several files together', () => {
-    const floor = clusterPolicy('floor: { enforcement: Deny }');
+    const floor = clusterPolicy('match: { namespaces: [team] }\nfloor: { enforcement: Deny }');
     const rival = policy('enforcement: Deny', 'name: q, namespace: team');
     expect(find(floor, policy('enforcement: Warn'), rival)).toMatchObject([
       { file: '1', line: 5, rule: 'ConflictingPolicies' },
@@ -187,7 +187,9 @@ describe('the quotas of a namespace', () => {
     ]));
 
   it('count neither other namespaces nor ClusterLockPolicies', () => {
-    const ofCluster = many(9, (index) => clusterPolicy(names(index), `c${index}`));
+    const ofCluster = many(9, (index) =>
+      clusterPolicy(names(index).replace('{', '{ namespaces: [team],'), `c${index}`),
+    );
     expect(find(inNamespaces(16, 2), ofCluster)).toEqual([]);
   });
 });

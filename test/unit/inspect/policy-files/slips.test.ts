@@ -7,7 +7,7 @@ import { checkedFenceKind } from '../../../../src/features/fences/slips.ts';
 import { lint } from '../../../../src/inspect/policy-files/lint.ts';
 import { PolicyAdmissionLinter } from '../../../../src/features/lint/replica/policy-review.ts';
 import { apiVersion } from '../../../../src/policy/api.ts';
-import { withoutNulls } from '../../../../src/policy/removed-blanks.ts';
+import { withoutNulls } from '../../../../src/policy/applied-slips.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
 import { manifestsIn } from '../../../../src/text/input/manifests.ts';
@@ -105,6 +105,36 @@ it.each([
   expect(findingsOf(kind, spec, exported('Invalid'))).toMatchObject([{ rule: 'InvalidExport' }]);
 });
 
+it.each([
+  ['LockPolicy', 'spec.match.names:orders', { match: { kinds: ['Lease'], 'names:orders': null } }],
+  ['LockPolicy', 'spec.tolerence', { tolerence: null }],
+  ['LockFence', 'spec.writes[0].namespace', fenceWith({ namespace: null })],
+])('a %s is rejected if kubectl has removed the unknown field %s', (kind, field, spec) =>
+  expect(errorsOf(appliedOf(kind, spec))).toEqual([expect.stringContaining(`${field}: unknown field`)]),
+);
+
+it('Velero cannot restore a policy whose blank field kubectl has removed', () => {
+  const labels = { 'velero.io/restore-name': 'a' };
+  expect(errorsOf(appliedOf('LockPolicy', { match: { names: null } }, { labels }))).toHaveLength(1);
+});
+
+describe.each([
+  ['LockPolicy', { enforcement: 'Audit' }],
+  ['LockFence', fence],
+])('the applied export of an invalid %s', (kind, spec) => {
+  const status = { observedGeneration: 2, conditions: [{ reason: 'Invalid' }] };
+  const exported = { ...manifestOf(kind, spec, { generation: 2 }), status };
+  const annotations = { [lastAppliedKey]: JSON.stringify(exported) };
+
+  it('is not created', () =>
+    expect(errorsOf(manifestOf(kind, spec, { generation: 1, annotations }))).toEqual([
+      expect.stringContaining('the export of an invalid object'),
+    ]));
+
+  it('can correct its object', () =>
+    expect(errorsOf(manifestOf(kind, spec, { generation: 3, annotations }), exported)).toEqual([]));
+});
+
 describe('a write passes', () => {
   const kind = 'ClusterLockPolicy';
   const blank = { match: { namespaces: null } };
@@ -124,13 +154,6 @@ describe('a write passes', () => {
     const edited = { ...appliedOf(kind, blank, { generation: 2 }), spec: { ...old.spec, message: 'new' } };
     expect(errorsOf(edited, old)).toEqual([]);
   });
-
-  it.each([
-    ['Velero', { labels: { 'velero.io/restore-name': 'a' } }],
-    ['kubectl create', { managedFields: [{ manager: 'kubectl-create' }] }],
-  ])('by which %s restores such an annotation', (_, metadata) =>
-    expect(errorsOf(appliedOf(kind, blank, metadata))).toEqual([]),
-  );
 
   it('that copies the annotation of another object', () =>
     expect(errorsOf(appliedOf(kind, blank, { name: 'child' }))).toEqual([]));
@@ -152,7 +175,7 @@ describe('an edit', () => {
     [{ namespaces: ['*'], ...selected }, { namespaces: ['*'], namespaceSelector: {} }, 'leaves it empty'],
     [{ names: ['a'] }, {}, 'leaves it empty'],
   ])('from %j to %j is rejected', (before, after, why) =>
-    expect(errorsOfEdit(before, after)).toEqual([expect.stringMatching(`${why}.*\\['\\*']`)]),
+    expect(errorsOfEdit(before, after)).toEqual([expect.stringContaining(why)]),
   );
 
   it.each([

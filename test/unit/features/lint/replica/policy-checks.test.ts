@@ -278,7 +278,6 @@ describe('what lint finds', () => {
 
   it('an empty `match` is said at apply, and is no problem in the status', async () => {
     expect(apply({ match: {} })).toMatch(/^spec.match: .*all locks of its namespace .*\[EmptyMatch]$/);
-    expect(apply({ match: { namespaceSelector: {} } }, 'ClusterLockPolicy', '')).toContain('every namespace');
     expect((await conditionOf({ match: {} }, 'HasWarnings')).trim()).toBe('');
   });
 

@@ -3,7 +3,7 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata: { name: platform }
 spec:
-  match: { names: ['*-lock'] }
+  match: { namespaces: ['*'], names: ['*-lock'] }
   profile: Strict
   deletion: Deny
   leaseDuration: { max: 60s }

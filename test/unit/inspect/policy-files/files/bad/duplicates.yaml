@@ -5,6 +5,7 @@ metadata:
   name: duplicates
 spec:
   match:
+    namespaces: ['*']
     kinds:
       - Lease
       - ConfigMap

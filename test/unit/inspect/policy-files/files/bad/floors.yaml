@@ -5,6 +5,7 @@ metadata:
   name: floor
 spec:
   match:
+    namespaces: ['*']
     excludeNames: [free]
   floor:
     enforcement: Warn

@@ -34,7 +34,7 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata: { name: not-dev }
 spec:
-  match: { excludeNamespaces: [dev] } # ! NoEffect list the same in `namespaces`
+  match: { namespaces: ['*'], excludeNamespaces: [dev] } # ! NoEffect list the same in `namespaces`
 ---
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy
@@ -54,11 +54,11 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata: { name: kyverno }
 spec:
-  match: { names: ['kyverno*'], excludeNamespaces: [dev] }
+  match: { namespaces: ['*'], names: ['kyverno*'], excludeNamespaces: [dev] }
 ---
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata: { name: floor }
 spec:
-  match: { names: [ledger], excludeNamespaces: [dev] }
+  match: { namespaces: ['*'], names: [ledger], excludeNamespaces: [dev] }
   floor: {}

@@ -7,7 +7,7 @@ metadata:
   labels: { empty }
   annotations:
 spec:
-  match: { names: [orders] }
+  match: { namespaces: ['*'], names: [orders] }
 ---
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy

@@ -1,0 +1,189 @@
+/** The CRD alone, without any replica, makes a new ClusterLockPolicy say where it applies, and leaves stored ones usable. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+
+import { objectAt } from '../../src/core/locks/json.ts';
+import { byOpenTofu } from '../support/opentofu.ts';
+import { isInHistory, lastReleaseWithoutScopes } from '../support/releases.ts';
+import { noScope, scopeSlips, slipRejected, underFormerCrd, withScopes } from '../support/scope.ts';
+import { auditing, byHelm, byKubectl, kubectl, type Tool } from '../support/slips.ts';
+import { startCluster, type Cluster } from './support/cluster.ts';
+import { installCrds } from './support/crds.ts';
+
+/** LIMIT: Helm may have to be built, which takes some minutes on a busy machine. */
+const timeout = 900_000;
+
+const apply = byKubectl('apply');
+const applyOnServer = byKubectl('apply', '--server-side');
+const tools: readonly (readonly [string, Tool])[] = [
+  ['kubectl', apply],
+  ['server-side', applyOnServer],
+  ['helm', byHelm],
+];
+
+const inLab = { namespaces: ['lab'] };
+const selected = { namespaceSelector: { matchLabels: { stage: 'lab' } } };
+
+let cluster: Cluster;
+let kubeconfig: string;
+
+const run = (...args: readonly string[]) => kubectl(kubeconfig, args);
+
+async function specOf(name: string): Promise<object> {
+  return objectAt(JSON.parse(await run('get', `clusterlockpolicy/${name}`, '-o=json')), 'spec');
+}
+
+async function expectRejected(tool: Tool, prefix: string): Promise<void> {
+  for (const [slip, policyNamed] of Object.entries(scopeSlips)) {
+    const name = `${prefix}-${slip}`;
+    await expect(tool(kubeconfig, policyNamed(name))).rejects.toThrow(slipRejected);
+    await expect(specOf(name)).rejects.toThrow('NotFound');
+  }
+}
+
+async function expectEmptied(tool: Tool, name: string): Promise<void> {
+  const filled = {
+    match: inLab,
+    exempt: { groups: ['sre'] },
+    leaseDuration: { max: '60s' },
+    candidates: { holder: 'PodName' },
+    deadHolder: { action: 'Record' },
+    floor: { enforcement: 'Deny' },
+  };
+  const emptied = { match: inLab, exempt: {}, leaseDuration: {}, candidates: {}, deadHolder: {}, floor: {} };
+  await tool(kubeconfig, auditing(name, filled));
+  await tool(kubeconfig, auditing(name, emptied));
+  expect(await specOf(name)).toEqual(auditing(name, emptied).spec);
+}
+
+beforeAll(async () => {
+  cluster = await startCluster();
+  ({ kubeconfig } = cluster.controlPlane);
+  await installCrds(cluster.client);
+  await run('create', 'namespace', 'lab');
+}, timeout);
+
+afterAll(async () => {
+  cluster.client.close();
+  await cluster.controlPlane.stop();
+});
+
+describe('a new policy', () => {
+  const create = (spec: object) => byKubectl('create', '--dry-run=server')(kubeconfig, auditing('new', spec));
+
+  it.each([
+    [{}, '`metadata.namespace` does not count'],
+    [{ match: { names: ['orders'], excludeNamespaces: ['prod'] } }, '`metadata.namespace` does not count'],
+    [{ match: { namespaceSelector: {} } }, 'a `namespaceSelector` that is not empty'],
+    [{ match: { namespaceSelector: { matchLabels: {}, matchExpressions: [] } } }, 'not empty'],
+    [{ match: { namespaceSelector: { matchLabels: null } } }, 'not empty'],
+    [{ match: { namespaceSelector: { stage: 'lab' } } }, 'not empty'],
+    [{ match: { namespace: ['lab'] } }, '`spec.match` has a misspelt or blank field'],
+    [{ match: { namespaces: null } }, '`spec.match` has a misspelt or blank field'],
+    [{ namespaces: ['lab'] }, '`spec` has a misspelt or blank field'],
+    [{ match: null }, '`spec` has a misspelt or blank field'],
+  ])('is rejected with %j', async (spec, hint) => {
+    const message = await create(spec).catch(String);
+    expect(message).toContain(hint);
+    expect(message).toContain("for the whole cluster, write `namespaces: ['*']`");
+  });
+
+  it.each([
+    { namespaces: ['*'] },
+    selected,
+    { namespaceSelector: { matchExpressions: [{ key: 'stage', operator: 'Exists' }] } },
+  ])('is accepted with the match %j', async (match) => expect(await create({ match })).toContain('created'));
+});
+
+describe.each(tools)('with %s', { timeout }, (prefix, tool) => {
+  it('a slip in the scope is not stored', () => expectRejected(tool, prefix));
+
+  it('an edit can empty a field', () => expectEmptied(tool, `${prefix}-emptied`));
+
+  it.each([
+    ['names', inLab],
+    ['selector', selected],
+    ['exclusion', { namespaces: ['*'], excludeNamespaces: ['prod'] }],
+  ])('an edit cannot take the scope away with its %s', async (limit, match) => {
+    const name = `${prefix}-${limit}`;
+    await tool(kubeconfig, auditing(name, { match }));
+    await expect(tool(kubeconfig, auditing(name, {}))).rejects.toThrow(noScope);
+  });
+
+  it('a rollback can take `*` away', async () => {
+    const name = `${prefix}-rollback`;
+    await tool(kubeconfig, auditing(name, { match: { namespaces: ['*'] } }));
+    await tool(kubeconfig, auditing(name, {}));
+    expect(await specOf(name)).toEqual({ enforcement: 'Audit' });
+  });
+});
+
+describe('with OpenTofu', { tags: 'trial', timeout }, () => {
+  it('a slip in the scope is not stored', () => expectRejected(byOpenTofu, 'tofu'));
+
+  it('a blank scope is not stored', () =>
+    expect(byOpenTofu(kubeconfig, auditing('tofu-blank', { match: { namespaces: null } }))).rejects.toThrow(
+      noScope,
+    ));
+
+  it('an edit can empty a field', () => expectEmptied(byOpenTofu, 'tofu-emptied'));
+});
+
+// Each test goes on from the one before it.
+describe.runIf(isInHistory(lastReleaseWithoutScopes))('a stored policy without a scope', { timeout }, () => {
+  const match = { excludeNamespaces: ['prod'] };
+
+  const patchStatus = (name: string, status: object) =>
+    run(
+      'patch',
+      `clockpol/${name}`,
+      '--subresource=status',
+      '--type=merge',
+      `-p=${JSON.stringify({ status })}`,
+    );
+
+  beforeAll(async () => {
+    await run('delete', 'clusterlockpolicies', '--all');
+    await underFormerCrd(kubeconfig, async () => {
+      for (const [name, tool] of tools)
+        await tool(kubeconfig, auditing(name, { match, exempt: { users: ['sam'], groups: ['sre'] } }));
+      await apply(kubeconfig, auditing('bare', {}));
+      await apply(kubeconfig, auditing('invalid', { match: { namespaces: null } }));
+    });
+  }, timeout);
+
+  it.each(tools)('can be edited with %s', async (name, tool) => {
+    const edited = auditing(name, { match, exempt: { groups: ['sre'] } });
+    await tool(kubeconfig, edited);
+    expect(await specOf(name)).toEqual(edited.spec);
+  });
+
+  it('can be labelled, and its status can be written', async () => {
+    expect(await run('label', 'clusterlockpolicy/bare', 'team=a')).toContain('labeled');
+    expect(await patchStatus('bare', { locksMatched: 1 })).toContain('patched');
+  });
+
+  it('can be restored once the reference’s command has added the line, unless it is invalid', async () => {
+    const lastTransitionTime = '2026-01-02T03:04:05Z';
+    const invalid = {
+      type: 'Invalid',
+      status: 'True',
+      reason: 'FieldInvalid',
+      message: '',
+      lastTransitionTime,
+    };
+    await patchStatus('invalid', { observedGeneration: 1, conditions: [invalid] });
+    await apply(kubeconfig, auditing('scoped', { match: inLab }));
+    const local = { name: 'local', namespace: 'lab' };
+    await apply(kubeconfig, { ...auditing('local', {}), kind: 'LockPolicy', metadata: local });
+    const kinds = 'clusterlockpolicies,lockpolicies';
+    const exported = await withScopes(await run('get', kinds, '-A', '-o=yaml'));
+    await run('delete', kinds, '-A', '--all');
+    await expect(kubectl(kubeconfig, ['create', '-f', '-'], exported)).rejects.toThrow(
+      '"invalid" is invalid',
+    );
+    const columns = '-o=jsonpath={range .items[*]}{.metadata.name}={.spec.match.namespaces[*]} {end}';
+    expect(await run('get', kinds, '-A', columns)).toBe(
+      'bare=* helm=* kubectl=* scoped=lab server-side=* local= ',
+    );
+  });
+});
