@@ -613,10 +613,11 @@ spec:
                 && size(self.match.namespaceSelector.matchLabels) > 0 || has(self.match.namespaceSelector.matchExpressions)
                 && size(self.match.namespaceSelector.matchExpressions) > 0) || oldSelf.hasValue()
                 && !(has(oldSelf.value().match) && has(oldSelf.value().match.namespaces)
-                && !('*' in oldSelf.value().match.namespaces) || has(oldSelf.value().match)
-                && has(oldSelf.value().match.namespaceSelector) && (has(oldSelf.value().match.namespaceSelector.matchLabels)
-                && size(oldSelf.value().match.namespaceSelector.matchLabels) > 0 ||
-                has(oldSelf.value().match.namespaceSelector.matchExpressions) && size(oldSelf.value().match.namespaceSelector.matchExpressions)
+                && !(size(oldSelf.value().match.namespaces) == 1 && oldSelf.value().match.namespaces[0]
+                == '*') || has(oldSelf.value().match) && has(oldSelf.value().match.namespaceSelector)
+                && (has(oldSelf.value().match.namespaceSelector.matchLabels) && size(oldSelf.value().match.namespaceSelector.matchLabels)
+                > 0 || has(oldSelf.value().match.namespaceSelector.matchExpressions)
+                && size(oldSelf.value().match.namespaceSelector.matchExpressions)
                 > 0)) && !(has(oldSelf.value().match) && has(oldSelf.value().match.excludeNamespaces)
                 && !(has(self.match) && has(self.match.excludeNamespaces)))
             - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`

@@ -23,7 +23,9 @@ function hasSelector(spec: string): string {
 
 const old = 'oldSelf.value()';
 const hasScope = `${has('self', 'namespaces')} || ${hasSelector('self')}`;
-const hadLimit = `${has(old, 'namespaces')} && !('*' in ${old}.match.namespaces) || ${hasSelector(old)}`;
+/** LIMIT: the API server knows no size for the lists in `oldSelf.value()`, so a search in one would exceed its estimated cost. */
+const hadAll = `size(${old}.match.namespaces) == 1 && ${old}.match.namespaces[0] == '*'`;
+const hadLimit = `${has(old, 'namespaces')} && !(${hadAll}) || ${hasSelector(old)}`;
 const losesExclusions = `${has(old, 'excludeNamespaces')} && !(${has('self', 'excludeNamespaces')})`;
 
 /** Whether an object has more fields than it has known ones with a value. CEL can count the others, but cannot read their names. */

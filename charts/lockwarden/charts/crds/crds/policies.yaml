@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 37e7b4ec254082b4
+    lockwarden.dev/digest: 39e627d1c36694f1
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -505,7 +505,7 @@ spec:
                 - message: "a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`"
                   messageExpression: "has(self.match) && size(dyn(self.match)) > size([has(self.match.kinds), has(self.match.names), has(self.match.excludeNames), has(self.match.namespaces), has(self.match.excludeNamespaces), has(self.match.namespaceSelector)].filter(each, each)) ? \"a ClusterLockPolicy must say where it applies, and `spec.match` has a misspelt or blank field, such as `namespace` for `namespaces`, which `lockwarden lint` names: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`\" : size(dyn(self)) > size([has(self.match), has(self.enforcement), has(self.profile), has(self.rules), has(self.tolerance), has(self.leaseDuration), has(self.candidates), has(self.deletion), has(self.staleRenewTime), has(self.exempt), has(self.conditions), has(self.inspectRenewals), has(self.deadHolder), has(self.failurePolicy), has(self.message), has(self.floor)].filter(each, each)) ? \"a ClusterLockPolicy must say where it applies, and `spec` has a misspelt or blank field, such as `namespaces` outside `match`, which `lockwarden lint` names: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`\" : \"a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`\""
                   optionalOldSelf: true
-                  rule: has(self.match) && has(self.match.namespaces) || has(self.match) && has(self.match.namespaceSelector) && (has(self.match.namespaceSelector.matchLabels) && size(self.match.namespaceSelector.matchLabels) > 0 || has(self.match.namespaceSelector.matchExpressions) && size(self.match.namespaceSelector.matchExpressions) > 0) || oldSelf.hasValue() && !(has(oldSelf.value().match) && has(oldSelf.value().match.namespaces) && !('*' in oldSelf.value().match.namespaces) || has(oldSelf.value().match) && has(oldSelf.value().match.namespaceSelector) && (has(oldSelf.value().match.namespaceSelector.matchLabels) && size(oldSelf.value().match.namespaceSelector.matchLabels) > 0 || has(oldSelf.value().match.namespaceSelector.matchExpressions) && size(oldSelf.value().match.namespaceSelector.matchExpressions) > 0)) && !(has(oldSelf.value().match) && has(oldSelf.value().match.excludeNamespaces) && !(has(self.match) && has(self.match.excludeNamespaces)))
+                  rule: has(self.match) && has(self.match.namespaces) || has(self.match) && has(self.match.namespaceSelector) && (has(self.match.namespaceSelector.matchLabels) && size(self.match.namespaceSelector.matchLabels) > 0 || has(self.match.namespaceSelector.matchExpressions) && size(self.match.namespaceSelector.matchExpressions) > 0) || oldSelf.hasValue() && !(has(oldSelf.value().match) && has(oldSelf.value().match.namespaces) && !(size(oldSelf.value().match.namespaces) == 1 && oldSelf.value().match.namespaces[0] == '*') || has(oldSelf.value().match) && has(oldSelf.value().match.namespaceSelector) && (has(oldSelf.value().match.namespaceSelector.matchLabels) && size(oldSelf.value().match.namespaceSelector.matchLabels) > 0 || has(oldSelf.value().match.namespaceSelector.matchExpressions) && size(oldSelf.value().match.namespaceSelector.matchExpressions) > 0)) && !(has(oldSelf.value().match) && has(oldSelf.value().match.excludeNamespaces) && !(has(self.match) && has(self.match.excludeNamespaces)))
                 - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
                   rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) || self.candidates.serviceAccounts.all(account, account.contains('/'))"
                 - message: "the control plane is never made to wait for lockwarden: failurePolicy Fail is not allowed for kube-system, kube-public or kube-node-lease"
@@ -628,7 +628,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 37e7b4ec254082b4
+    lockwarden.dev/digest: 39e627d1c36694f1
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
