@@ -609,17 +609,26 @@ spec:
                 write `namespaces: [''*'']` under `match`"'
               optionalOldSelf: true
               rule: has(self.match) && has(self.match.namespaces) || has(self.match)
-                && has(self.match.namespaceSelector) && (has(self.match.namespaceSelector.matchLabels)
-                && size(self.match.namespaceSelector.matchLabels) > 0 || has(self.match.namespaceSelector.matchExpressions)
-                && size(self.match.namespaceSelector.matchExpressions) > 0) || oldSelf.hasValue()
-                && !(has(oldSelf.value().match) && has(oldSelf.value().match.namespaces)
-                && !(size(oldSelf.value().match.namespaces) == 1 && oldSelf.value().match.namespaces[0]
-                == '*') || has(oldSelf.value().match) && has(oldSelf.value().match.namespaceSelector)
-                && (has(oldSelf.value().match.namespaceSelector.matchLabels) && size(oldSelf.value().match.namespaceSelector.matchLabels)
-                > 0 || has(oldSelf.value().match.namespaceSelector.matchExpressions)
-                && size(oldSelf.value().match.namespaceSelector.matchExpressions)
-                > 0)) && !(has(oldSelf.value().match) && has(oldSelf.value().match.excludeNamespaces)
-                && !(has(self.match) && has(self.match.excludeNamespaces)))
+                && has(self.match.namespaceSelector) && has(self.match.namespaceSelector.matchLabels)
+                && size(self.match.namespaceSelector.matchLabels) > 0 || has(self.match)
+                && has(self.match.namespaceSelector) && has(self.match.namespaceSelector.matchExpressions)
+                && size(self.match.namespaceSelector.matchExpressions) > 0 || oldSelf.hasValue()
+                && !(has(oldSelf.value().match) && dyn(oldSelf.value().match) != null
+                && has(oldSelf.value().match.namespaces) && dyn(oldSelf.value().match.namespaces)
+                != null && !(size(oldSelf.value().match.namespaces) == 1 && oldSelf.value().match.namespaces[0]
+                == '*') || has(oldSelf.value().match) && dyn(oldSelf.value().match)
+                != null && has(oldSelf.value().match.namespaceSelector) && dyn(oldSelf.value().match.namespaceSelector)
+                != null && has(oldSelf.value().match.namespaceSelector.matchLabels)
+                && dyn(oldSelf.value().match.namespaceSelector.matchLabels) != null
+                && size(oldSelf.value().match.namespaceSelector.matchLabels) > 0 ||
+                has(oldSelf.value().match) && dyn(oldSelf.value().match) != null &&
+                has(oldSelf.value().match.namespaceSelector) && dyn(oldSelf.value().match.namespaceSelector)
+                != null && has(oldSelf.value().match.namespaceSelector.matchExpressions)
+                && dyn(oldSelf.value().match.namespaceSelector.matchExpressions) !=
+                null && size(oldSelf.value().match.namespaceSelector.matchExpressions)
+                > 0) && !(has(oldSelf.value().match) && dyn(oldSelf.value().match)
+                != null && has(oldSelf.value().match.excludeNamespaces) && dyn(oldSelf.value().match.excludeNamespaces)
+                != null && !(has(self.match) && has(self.match.excludeNamespaces)))
             - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
               rule: '!has(self.candidates) || !has(self.candidates.serviceAccounts)
                 || self.candidates.serviceAccounts.all(account, account.contains(''/''))'

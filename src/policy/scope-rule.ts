@@ -13,17 +13,25 @@ export const scopeAdvice =
 
 const problem = 'a ClusterLockPolicy must say where it applies';
 
-const has = (spec: string, field: string): string => `has(${spec}.match) && has(${spec}.match.${field})`;
+const old = 'oldSelf.value()';
 
-function hasSelector(spec: string): string {
-  const parts = ['matchLabels', 'matchExpressions'].map((part) => `${spec}.match.namespaceSelector.${part}`);
-  const filled = parts.map((part) => `has(${part}) && size(${part}) > 0`);
-  return `${has(spec, 'namespaceSelector')} && (${filled.join(' || ')})`;
+/** Whether a field of `match` has a value. In Kubernetes 1.30, `has` is true for a blank field of an optional `oldSelf`. */
+function has(spec: string, ...path: readonly string[]): string {
+  const steps = [spec, 'match', ...path];
+  const fields = steps.slice(1).map((_, index) => steps.slice(0, index + 2).join('.'));
+  return fields
+    .map((field) => `has(${field})${spec === old ? ` && dyn(${field}) != null` : ''}`)
+    .join(' && ');
 }
 
-const old = 'oldSelf.value()';
+function hasSelector(spec: string): string {
+  const isFilled = (part: string): string =>
+    `${has(spec, 'namespaceSelector', part)} && size(${spec}.match.namespaceSelector.${part}) > 0`;
+  return `${isFilled('matchLabels')} || ${isFilled('matchExpressions')}`;
+}
+
 const hasScope = `${has('self', 'namespaces')} || ${hasSelector('self')}`;
-/** LIMIT: the API server knows no size for the lists in `oldSelf.value()`, so a search in one would exceed its estimated cost. */
+/** LIMIT: the API server knows no size for the lists of an optional `oldSelf`, so a search in one would exceed its estimated cost. */
 const hadAll = `size(${old}.match.namespaces) == 1 && ${old}.match.namespaces[0] == '*'`;
 const hadLimit = `${has(old, 'namespaces')} && !(${hadAll}) || ${hasSelector(old)}`;
 const losesExclusions = `${has(old, 'excludeNamespaces')} && !(${has('self', 'excludeNamespaces')})`;

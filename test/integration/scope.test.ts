@@ -162,6 +162,20 @@ describe.runIf(isInHistory(lastReleaseWithoutScopes))('a stored policy without a
     expect(await patchStatus('bare', { locksMatched: 1 })).toContain('patched');
   });
 
+  it.each([
+    null,
+    { namespaces: null },
+    { excludeNamespaces: null },
+    { namespaceSelector: null },
+    { namespaceSelector: { matchLabels: null, matchExpressions: null } },
+  ])('with the blank match %j gets a status, and can be corrected', async (blank) => {
+    await underFormerCrd(kubeconfig, () => applyOnServer(kubeconfig, auditing('blank', { match: blank })));
+    expect(await patchStatus('blank', { locksMatched: 1 })).toContain('patched');
+    expect(await run('label', 'clusterlockpolicy/blank', 'team=a')).toContain('labeled');
+    await applyOnServer(kubeconfig, auditing('blank', { match: inLab }));
+    await run('delete', 'clusterlockpolicy/blank');
+  });
+
   it('can be restored once the reference’s command has added the line, unless it is invalid', async () => {
     const lastTransitionTime = '2026-01-02T03:04:05Z';
     const invalid = {

@@ -17,8 +17,10 @@ const crdFile = 'manifests/crds/lockwarden.dev_clusterlockpolicies.yaml';
 /** OpenTofu breaks the lines of a message. */
 export const noScope = /must\s+say\s+where\s+it\s+applies/;
 
-/** OpenTofu itself rejects a namespace on a kind that has none. */
-export const slipRejected = new RegExp(`${noScope.source}|cannot take namespace`);
+/** OpenTofu rejects these slips before the API server sees them. */
+export const slipRejected = new RegExp(
+  `${noScope.source}|cannot take namespace|Attribute not found in schema`,
+);
 
 /** `Audit` policies that are meant for the namespace `lab`, and would cover all namespaces. */
 export const scopeSlips: Readonly<Record<string, (name: string) => Declaration>> = {
