@@ -187,6 +187,7 @@ describe.runIf(isInHistory(lastReleaseWithoutScopes))('a stored policy without a
     };
     await patchStatus('invalid', { observedGeneration: 1, conditions: [invalid] });
     await apply(kubeconfig, auditing('scoped', { match: inLab }));
+    await apply(kubeconfig, auditing('selected', { match: selected }));
     const local = { name: 'local', namespace: 'lab' };
     await apply(kubeconfig, { ...auditing('local', {}), kind: 'LockPolicy', metadata: local });
     const kinds = 'clusterlockpolicies,lockpolicies';
@@ -197,7 +198,7 @@ describe.runIf(isInHistory(lastReleaseWithoutScopes))('a stored policy without a
     );
     const columns = '-o=jsonpath={range .items[*]}{.metadata.name}={.spec.match.namespaces[*]} {end}';
     expect(await run('get', kinds, '-A', columns)).toBe(
-      'bare=* helm=* kubectl=* scoped=lab server-side=* local= ',
+      'bare=* helm=* kubectl=* scoped=lab selected= server-side=* local= ',
     );
   });
 });

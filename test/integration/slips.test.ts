@@ -16,7 +16,7 @@ const tools: readonly (readonly [string, Tool])[] = [
 /** Each has a scope, so the CRD lets it pass. */
 const slips = [
   ['misspelt', { match: { namespaces: ['*'], namespacesSelector: { matchLabels: { stage: 'lab' } } } }],
-  ['blank', { match: { namespaces: ['*'], namespaceSelector: null } }],
+  ['blank', { match: { namespaces: ['*'], namespaceSelector: { matchLabels: null } } }],
   ['unindented', { match: { namespaces: ['*'] }, namespaceSelector: { matchLabels: { stage: 'lab' } } }],
   ['blank-label', { match: { namespaces: ['*'], namespaceSelector: { matchLabels: { stage: null } } } }],
 ] as const;

@@ -59,17 +59,17 @@ const commands = {
 describe.each(Object.entries(commands))('%s', (_, run) => {
   it('warns on standard error, and keeps its output and exit code', async () => {
     const io = testIo();
-    const file = fileWith(policy('{ match: {} }'), fence({ writes: [{ resources: ['deployments'] }] }));
+    const file = fileWith(policy('{}'), fence({ writes: [{ resources: ['deployments'] }] }));
     expect(await run(file, io)).toBe(0);
     expect(io.errors).toMatch(
-      /objects.yaml:1:\d+: .*\[EmptyMatch]\n.*objects.yaml:3:\d+: .*`apiGroups: \[apps]`/,
+      /objects.yaml:1:\d+: .*\[MissingScope]\n.*objects.yaml:3:\d+: .*`apiGroups: \[apps]`/,
     );
     expect(JSON.parse(io.text)).toBeTypeOf('object');
   });
 
   it('does not warn of correct files', async () => {
     const io = testIo();
-    await run(fileWith(policy('{}'), fence()), io);
+    await run(fileWith(policy('{ match: { namespaces: [team] } }'), fence()), io);
     expect(io.errors).not.toContain('objects.yaml');
   });
 
@@ -107,8 +107,8 @@ tests: [{ name: t, steps: [${step}] }]
 
   it('checks inline policies', () => {
     fileWith(fence());
-    expect(warningsOf(suite(standbyWrites, policy('{ match: {} }')))).toEqual([
-      expect.stringContaining('[EmptyMatch]'),
+    expect(warningsOf(suite(standbyWrites, policy('{ match: { names: [orders.*] } }')))).toEqual([
+      expect.stringContaining('[RegularExpression]'),
     ]);
   });
 
