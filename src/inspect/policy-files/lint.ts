@@ -13,7 +13,7 @@ import { PolicyStore } from '../../policy/store.ts';
 import { checkedPolicyKinds, slipsIn } from '../../policy/slips.ts';
 import { lintEmptyMatch } from '../../features/lint/empty-match.ts';
 import { lintInvalidExport } from '../../features/lint/invalid-export.ts';
-import { lintMissingScope } from '../../features/lint/missing-scope.ts';
+import { lintMissingScope } from './missing-scope.ts';
 import { lintAgainstFiles } from '../../features/lint/combinations.ts';
 import { lintConflicts, type PolicyFromFile } from '../../features/lint/conflicts.ts';
 import {

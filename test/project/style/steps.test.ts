@@ -32,6 +32,7 @@ const plainTexts = {
   'src/commands/start/start.ts': 1,
   // Commands that only read a file.
   'src/commands/test/unrendered.ts': 1,
+  'src/policy/scope-rule.ts': 1,
   'src/text/input/looks-like.ts': 4,
   // What somebody has run, and pages for strangers, who must not learn the flags.
   'src/commands/review/story.ts': 1,

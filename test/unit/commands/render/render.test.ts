@@ -25,7 +25,10 @@ describe('lockwarden render', () => {
     const store = new PolicyStore(ownNamespace);
     const ref = { kind: 'ClusterLockPolicy', namespace: '', name: 'p' } as const;
     store.put({ ref, generation: 1, spec: { tolerance: '5s' } });
-    const output = await run(policy('{ tolerance: 5s }'), { namespace: 'own', serviceAccount: 'guard' });
+    const output = await run(policy('{ match: { namespaces: ["*"] }, tolerance: 5s }'), {
+      namespace: 'own',
+      serviceAccount: 'guard',
+    });
     expect(objectsIn(output)).toEqual(
       standInObjects({
         scope: standInScopeOf(store, ownNamespace),

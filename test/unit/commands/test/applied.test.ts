@@ -117,7 +117,7 @@ describe('a kustomization', () => {
 
   it('causes warnings if it lists other policies than its folder has', () => {
     put('outside.yaml', policy('{}', 'outside'));
-    put('k/p.yaml', policy('{}', 'forgotten'));
+    put('k/p.yaml', policy('{ match: { namespaces: ["*"] } }', 'forgotten'));
     put('k/kustomization.yaml', 'resources: [../outside.yaml]');
     expect(warningsIn(using('k'))).toEqual([
       expect.stringContaining('`outside`'),

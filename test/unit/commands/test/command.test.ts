@@ -237,7 +237,7 @@ describe('a folder under `policies`', () => {
 
   it('gives the policies below it, and no other files', async () => {
     put('a.locktest.yaml', suite);
-    put('deep/p.yml', policy('{ enforcement: Warn }'));
+    put('deep/p.yml', policy('{ match: { namespaces: ["*"] }, enforcement: Warn }'));
     put('kustomization.yaml', 'resources: [deep/p.yml]');
     put('template.yaml', 'a: {{ b');
     expect(await run({})).toMatchObject({ code: 0, stderr: '' });

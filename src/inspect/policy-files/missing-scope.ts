@@ -3,8 +3,8 @@ import { lacksScope } from '../../policy/namespace-scope.ts';
 import { scopeAdvice } from '../../policy/scope-rule.ts';
 import { textAt } from '../../core/locks/json.ts';
 import { quoteValue } from '../../text/input/manifests.ts';
-import type { PolicyFromFile } from './conflicts.ts';
-import type { LintRemark } from './finding.ts';
+import type { PolicyFromFile } from '../../features/lint/conflicts.ts';
+import type { LintRemark } from '../../features/lint/finding.ts';
 
 const problem = 'the policy does not say where it applies, so a cluster does not create it';
 
