@@ -8,6 +8,8 @@ import { usageError } from '../../runtime/errors.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { allowsAll } from './added-permissions.ts';
 import type { Installed } from './installed.ts';
+import { unscopedPoliciesIn } from '../../inspect/cluster/checks/policy-problems.ts';
+import { readPolicies } from '../../inspect/cluster/reading/policies.ts';
 
 /** The cluster before the run has changed anything. */
 interface Cluster {
@@ -48,6 +50,13 @@ const upgradeSteps: readonly UpgradeStep[] = [
     },
     text: () =>
       'apply manifests/examples/on-call.yaml again, with your group and namespace in it. The Role lockwarden-on-call may not list and delete RoleBindings, which `suspend` and `resume` now need',
+  },
+  {
+    isRequired: false,
+    applies: async ({ client, namespace }) =>
+      unscopedPoliciesIn(await readPolicies(client, null, namespace)).length > 0,
+    text: () =>
+      `some ClusterLockPolicies have no scope. They stay in force, but cannot be created again. Add \`namespaces: ['*']\` under \`match\` in their files, which changes no verdict, and make a new backup. ${inlineStep`lockwarden status`} lists them`,
   },
 ];
 

@@ -42,6 +42,22 @@ describe('the steps of an upgrade', () => {
     ).toHaveLength(count);
   });
 
+  it.each([
+    [{}, 1],
+    [{ match: { namespaces: ['*'] } }, 0],
+  ])('add a scope to the ClusterLockPolicy %j in %i steps', async (spec, count) => {
+    const items = [{ metadata: { name: 'old', generation: 1, resourceVersion: '1' }, spec }];
+    const client = memoryClient(({ url, reply }) =>
+      url.pathname.endsWith('/clusterlockpolicies')
+        ? reply(200, { metadata: { resourceVersion: '1' }, items })
+        : reply(404, {}),
+    );
+    const steps = await checkUpgradeSteps({ client, namespace: 'own', installed: nothingInstalled });
+    expect(steps.filter((each) => each.startsWith('Upgrade step: some ClusterLockPolicies'))).toHaveLength(
+      count,
+    );
+  });
+
   it('include one that cannot be checked, and say so', async () =>
     expect(await check('0.10.0', 403)).toEqual([expect.stringContaining('which may not apply')]));
 });
