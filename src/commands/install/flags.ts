@@ -27,7 +27,8 @@ With --print, it keeps nothing. Name your components and your image each time, a
 Exit codes:
   0  an API server calls lockwarden
   1  no API server calls it, or another tool manages the installation
-  2  wrong usage, a step must come first, or it cannot know the components, or whether the cluster enforced`;
+  2  wrong usage, a step must come first, or it cannot know the components,
+     or whether the cluster enforced`;
 
 /** The flags that `npm run deploy` has too. */
 export function withSharedFlags<T extends Command>(command: T): T {

@@ -16,7 +16,8 @@ Choose \`preflight\` to get recommended policies, and \`replay\` to try your own
 
 Exit codes:
   0  none of the writes that it saw would be rejected
-  1  nothing could be checked: no lock that lockwarden would check, no permission, no API server, or an unusable audit log
+  1  nothing could be checked: no lock that lockwarden would check, no permission, no API server,
+     or an unusable audit log
   2  wrong usage
   3  a write would be rejected`;
 

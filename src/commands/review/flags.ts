@@ -127,8 +127,8 @@ namespace or lock that is in no record and that the cluster shows not to exist.
 
 Exit codes:
   0  the logs were read; with --may-enforce, the answer is yes
-  1  they could not be read, an export is not whole, or --fail-on has seen nothing or not all of --since;
-     with --may-enforce, the answer is not known
+  1  they could not be read, an export is not whole, or --fail-on has seen nothing
+     or not all of --since; with --may-enforce, the answer is not known
   2  wrong usage
   3  --fail-on found a violation that was no dry run; with --may-enforce, the answer is no`;
 

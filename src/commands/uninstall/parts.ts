@@ -91,7 +91,7 @@ const isAccountLimit = named('lockwarden-limits', 'lockwarden-release-only');
 const isSafeguard = named('lockwarden-keep-policies', 'lockwarden-keep-fences', 'lockwarden-mode');
 /** Matches the suspension of the cluster, and those of single namespaces. */
 const isSuspension: Matcher = ({ name = '' }) => name.split('.')[0] === suspensionName;
-/** Matches the roles and bindings of manifests/examples/on-call.yaml, which let people write every Lease. */
+/** Matches the objects of manifests/examples/on-call.yaml, which let people write every Lease. */
 const isOnCall = named('lockwarden-on-call');
 /** A tool such as Argo CD would bring such an object back, or fail without it. */
 const isOfTool: Matcher = (metadata) => ownerOf({ metadata }) !== null;
@@ -112,8 +112,8 @@ const clusterWide = [
   ),
   group(resourceOf(flowControlApi, 'flowschemas'), own('leases', 'lookups', 'facts')),
   group(resourceOf(flowControlApi, 'prioritylevelconfigurations'), own()),
-  group(kube.admissionPolicyBindings, isAccountLimit, isSafeguard),
-  group(kube.admissionPolicies, isAccountLimit, isSafeguard, isStandIn),
+  group(kube.admissionPolicyBindings, isAccountLimit, isSafeguard, isRemovableOnCall),
+  group(kube.admissionPolicies, isAccountLimit, isSafeguard, isStandIn, isRemovableOnCall),
 ];
 
 const namespaced = [

@@ -43,11 +43,14 @@ export function countWrites(rejections: readonly LoggedViolation[]): number {
  * checks a write again if the holder has renewed meanwhile, and that looks like a repeat.
  */
 export function describeCount(rejections: readonly LoggedViolation[], noun: string): string {
-  const real = countWrites(rejections.filter(({ record }) => !record.dryRun));
-  const dry = countWrites(rejections) - real;
-  const parts = [real > 0 && countWithNoun(real, noun), dry > 0 && countWithNoun(dry, 'dry run')];
-  const hasRepeats = rejections.some(({ record }) => record.count > 1 && !isReplayed(record));
-  return `${hasRepeats ? 'about ' : ''}${parts.filter(Boolean).join(' and ')}`;
+  const real = rejections.filter(({ record }) => !record.dryRun);
+  const dry = countWrites(rejections) - countWrites(real);
+  const about = real.some(({ record }) => record.count > 1 && !isReplayed(record)) ? 'about ' : '';
+  const parts = [
+    real.length > 0 && `${about}${countWithNoun(countWrites(real), noun)}`,
+    dry > 0 && countWithNoun(dry, 'dry run'),
+  ];
+  return parts.filter(Boolean).join(' and ');
 }
 
 /** Whether `lockwarden replay` found the violation in an audit log. Such a write was not really rejected. */
