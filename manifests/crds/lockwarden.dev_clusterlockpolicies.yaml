@@ -549,9 +549,10 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - message:
-                    "a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count: list the
-                    namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty;
-                    for the whole cluster, write `namespaces: ['*']` under `match`"
+                    "a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count, nor does a
+                    key that lacks the space after its colon: list the namespaces in `spec.match.namespaces`,
+                    or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces:
+                    ['*']` under `match`"
                   messageExpression: 'has(self.match) && size(dyn(self.match)) > size([has(self.match.kinds),
                     has(self.match.names), has(self.match.excludeNames), has(self.match.namespaces),
                     has(self.match.excludeNamespaces), has(self.match.namespaceSelector)].filter(each, each))
@@ -568,9 +569,9 @@ spec:
                     `match`, which `lockwarden lint` names: list the namespaces in `spec.match.namespaces`, or
                     give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces:
                     [''*'']` under `match`" : "a ClusterLockPolicy must say where it applies, and
-                    `metadata.namespace` does not count: list the namespaces in `spec.match.namespaces`, or
-                    give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces:
-                    [''*'']` under `match`"'
+                    `metadata.namespace` does not count, nor does a key that lacks the space after its colon:
+                    list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not
+                    empty; for the whole cluster, write `namespaces: [''*'']` under `match`"'
                   optionalOldSelf: true
                   rule:
                     has(self.match) && has(self.match.namespaces) || has(self.match) && has(self.match.namespaceSelector) &&

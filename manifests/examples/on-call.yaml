@@ -54,6 +54,10 @@ rules:
     resources: [roles]
     resourceNames: [lockwarden-suspended]
     verbs: [bind]
+  # `status` advises reading the replicas' logs.
+  - apiGroups: ['']
+    resources: [pods/log]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -77,6 +81,10 @@ rules:
   - apiGroups: ['']
     resources: [configmaps, endpoints, events, namespaces, pods]
     verbs: [get, list]
+  # `suspend` records an Event, because perhaps no replica runs.
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create]
   - apiGroups: [apps]
     resources: [daemonsets, deployments, replicasets, statefulsets]
     verbs: [get, list]

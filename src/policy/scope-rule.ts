@@ -49,7 +49,7 @@ function messageAboutSlipIn(place: string, example: string): string {
 
 /** Builds the rule for `spec`, given the names of its fields and of those of `match`. */
 export function scopeRule(specFields: readonly string[], matchFields: readonly string[]): object {
-  const message = `${problem}, and \`metadata.namespace\` does not count: ${scopeAdvice}`;
+  const message = `${problem}, and \`metadata.namespace\` does not count, nor does a key that lacks the space after its colon: ${scopeAdvice}`;
   const inMatch = messageAboutSlipIn('spec.match', '`namespace` for `namespaces`');
   const inSpec = messageAboutSlipIn('spec', '`namespaces` outside `match`');
   return {

@@ -10,6 +10,7 @@ import { webhookConfigurationPlace } from '../../src/webhook/registration/webhoo
 import { objectsIn } from '../../tools/render.ts';
 import { read } from '../project/style/tree.ts';
 import { Installation, patience } from './support/installation.ts';
+import { createPolicy } from './support/requests.ts';
 import { Applier } from './support/manifests.ts';
 import { runLockwarden } from './support/serve-process.ts';
 
@@ -92,7 +93,25 @@ test(
     for (const name of ['lockwarden', ''])
       await expect(installation.shell(`${asGroup} ${name}`)).rejects.toThrow('Forbidden');
 
+    await createPolicy(
+      installation.cluster.client,
+      { namespace: 'default', name: 'closed' },
+      { failurePolicy: 'Fail' },
+    );
+    await installation.shell('kubectl wait --for=condition=Ready lockpolicy/closed --timeout=60s');
     await installation.killReplicas();
+    await vi.waitFor(
+      async () => expect((await runAs('on-call', 'status')).stdout).toContain('does not answer'),
+      patience,
+    );
+    await installation.untilRejected('default', lock, 'lockwarden is down');
+    const ofTeam = await runAs('on-call', 'suspend', '-n', 'default', '--for=1h', '--reason=INC-44');
+    expect(ofTeam.stdout).toContain('none is known to run');
+    await installation.shell('kubectl get events | grep INC-44');
+    expect((await runAs('on-call', 'resume', '-n', 'default', '--timeout=1s')).stdout).toContain(
+      'locks in default fail closed',
+    );
+
     const duringOutage = await runAs('on-call', 'suspend', '--reason=outage');
     expect(duringOutage, duringOutage.stdout).toMatchObject({ code: 0 });
     expect(await installation.steal('default', await installation.hold('default'))).toBeNull();

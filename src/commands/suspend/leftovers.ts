@@ -132,11 +132,17 @@ export async function describeLeftOverEntry(
   client: KubeClient,
   ownNamespace: string,
 ): Promise<string | null> {
-  const heartbeat = await get(client, heartbeatLocation(ownNamespace));
-  if (heartbeat && isHeartbeatLive(leaseRecordFromSpec(heartbeat.spec), await readServerTimeMs(client)))
-    return null;
+  if (await hasLiveHeartbeat(client, ownNamespace)) return null;
   const entry = await findLeftOverEntry(client);
   return entry && `${entry.headline} ${entry.remedy}`;
+}
+
+/** Whether a replica is known to run. @throws KubeError */
+export async function hasLiveHeartbeat(client: KubeClient, ownNamespace: string): Promise<boolean> {
+  const heartbeat = await get(client, heartbeatLocation(ownNamespace));
+  return (
+    heartbeat !== null && isHeartbeatLive(leaseRecordFromSpec(heartbeat.spec), await readServerTimeMs(client))
+  );
 }
 
 /** Asks whether the API server's authorizer sees the suspension's RoleBinding. Empty if it does, or if the user may not ask. */

@@ -1,6 +1,5 @@
 /** `lockwarden resume`: ends a suspension, and waits until dry runs show that locks are protected again. */
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
-import { readHealthSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
 import { whyResumingBlocks } from '../../inspect/cluster/checks/suspended.ts';
 import { readStatus } from '../status/read-status.ts';
 import { endSuspension, readResumeWait } from './suspension.ts';
@@ -48,7 +47,7 @@ interface Resumption {
 async function proveProtection(scope: ReadScope, resumption: Resumption, io: CommandIo): Promise<number> {
   const { target, wasSuspended } = resumption;
   const forTeam = target.namespace === undefined ? [] : ['-n', target.namespace];
-  const health = await nullOnKubeError(readHealthSnapshot(scope));
+  const health = (await nullOnKubeError(readStatus(scope, null, { isThorough: false })))?.snapshot ?? null;
   const blocks = wasSuspended && health !== null ? whyResumingBlocks(health) : null;
   if (blocks !== null)
     say(
@@ -62,7 +61,7 @@ async function proveProtection(scope: ReadScope, resumption: Resumption, io: Com
   const missing = await waitUntil(() => readResumeWait(scope), { ...io, timeoutMs });
   const { report: status } = await readStatus(scope);
   const { headline, next } = status.summary;
-  const isUnproven = missing !== null && status.called && !staysSuspended;
+  const isUnproven = missing !== null && (status.called || status.protection.isEnforced) && !staysSuspended;
   say(io, isUnproven ? `Protection is not proven: gave up waiting for ${missing}.` : headline);
   if (!wasSuspended) say(io, `There was no suspension of ${target.namespace ?? 'the whole cluster'} to end.`);
   say(io, isUnproven ? `To look again: ${shellStep`lockwarden status ${forTeam}`}` : next);

@@ -1,7 +1,7 @@
 /** `lockwarden suspend`: turns off the rejections in the cluster or in one namespace, and confirms that with dry runs. */
 import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
-import { describeLeftOverEntry } from './leftovers.ts';
+import { describeLeftOverEntry, hasLiveHeartbeat } from './leftovers.ts';
 import { verifySuspension, recordSuspensionEvents, storeSuspension } from './suspension.ts';
 import {
   describeSuspension,
@@ -48,6 +48,8 @@ export async function runSuspendCommand(options: SuspendOptions, io: CommandIo):
       say(`Nothing rejects any more${where}: ${countWithNoun(passed, 'dry run')} passed.`);
     const leftOver = await nullOnKubeError(describeLeftOverEntry(client, target.ownNamespace));
     if (leftOver !== null) say(problems.length === 0 ? `Before you resume: ${leftOver}` : leftOver);
+    if (forMs !== null && (await nullOnKubeError(hasLiveHeartbeat(client, target.ownNamespace))) === false)
+      say('Only a running replica ends it at that time, and none is known to run.');
     say(`To end the suspension: ${formatStep(resumeStep(target))}`);
     return problems.length === 0 ? 0 : exitCodeForFindings;
   });

@@ -32,7 +32,7 @@ const ofCluster: readonly Omit<Rejection, 'kind'>[] = [
     spec: {},
     field: 'spec',
     message:
-      "a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`",
+      "a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count, nor does a key that lacks the space after its colon: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`",
     harmless: true,
   },
   {

@@ -18,6 +18,8 @@ export interface ProblemDetails {
   readonly why: string;
   /** The next step, as a sentence. */
   readonly remedy: string;
+  /** A second step, for whoever cannot take the first. */
+  readonly further?: string;
   /** When it makes `status` exit with 1: always, only with --enforcing, or never. */
   readonly fails: 'always' | 'enforcing' | 'never';
   /** What `status --wait` prints after "waiting for". Absent if it does not wait. */

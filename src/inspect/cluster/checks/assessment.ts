@@ -113,6 +113,7 @@ function nextSteps(
   const outage = others.find(({ kind, answer }) => outageKinds.includes(kind) && answer !== 'not known');
   if (worst.kind === 'LockedOut' && outage !== undefined)
     return { next: worst.remedy, further: `Repair lockwarden in any case. ${outage.remedy}` };
+  if (worst.further !== undefined) return { next: worst.remedy, further: worst.further };
   // Whoever has deleted the namespace on purpose does not want lockwarden back.
   const isDeleted = worst.kind === 'Terminating' || worst.kind === 'NamespaceGone';
   const leftOver = isDeleted ? others.find(({ kind }) => kind === 'LeftOver') : undefined;

@@ -4,7 +4,7 @@
  * INVARIANT: no command ranks problems by itself. What commands say about the cluster's problems follows this ranking.
  */
 import { remedyForReason } from '../../../core/reasons.ts';
-import { describeLock } from '../../../core/lock.ts';
+import { parseLockRef, describeLock } from '../../../core/lock.ts';
 import { beforeDeleting, ownerOf } from '../../../kube-client/owner.ts';
 import {
   findBlockingFailure,
@@ -143,6 +143,7 @@ export function lockoutProblem({ lockedOut: [first, ...others] }: Pick<ProblemIn
   return {
     headline: `No leader: ${locks} none because of lockwarden.`,
     remedy: first.remedy,
+    further: `To let its namespace through meanwhile, and thefts there too: ${shellStep`lockwarden suspend -n ${parseLockRef(first.lock).namespace} --for 2h --reason TEXT`}`,
     fails: 'always',
   };
 }

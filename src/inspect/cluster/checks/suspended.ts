@@ -9,7 +9,7 @@ import { countWithNoun } from '../../../text/print/words.ts';
 import { formatStep } from '../../../text/print/advice.ts';
 import { limiting, type Found } from './answer.ts';
 import { partlyAtBest, type LockSurvey } from './survey.ts';
-import { nameClosedNamespaces } from './closed-locks.ts';
+import { nameClosedNamespaces, nameNamespacesClosedBy } from './closed-locks.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';
 
@@ -82,8 +82,11 @@ export function namespacesSuspended(snapshot: ClusterSnapshot, survey: LockSurve
 }
 
 /** Says in a clause which locks get no leader without a suspension. Null if API servers call lockwarden, or if that was not read. */
-export function whyResumingBlocks({ own, objects }: ClusterSnapshot): string | null {
+export function whyResumingBlocks({ own, objects, context, team }: ClusterSnapshot): string | null {
   if (own.obstacle === null || own.obstacle.kind === 'Unread') return null;
-  const closed = nameClosedNamespaces(foundOrNull(objects.configuration));
+  const closed =
+    team === undefined && objects.configuration.kind !== 'unread'
+      ? nameClosedNamespaces(foundOrNull(objects.configuration))
+      : nameNamespacesClosedBy(context.policies.store, objects.namespace, team?.namespace);
   return closed && `locks in ${closed} fail closed, and get no new leader while lockwarden does not answer`;
 }
