@@ -93,7 +93,7 @@ describe('the alerts', () => {
     const sampled = Object.keys(healthy).map((series) => series.replace(/\{.*/u, ''));
     const queried = alerts.flatMap(({ expr }) => takeApart(expr).selectors.map(({ metric }) => metric));
     // A replica that is not suspended has no such series.
-    const known = [...sampled, 'lockwarden_suspension_info'];
+    const known = [...sampled, 'lockwarden_suspension_info', 'lockwarden_namespace_suspension_info'];
     expect(queried.filter((metric) => !known.includes(metric))).toEqual([]);
   });
 

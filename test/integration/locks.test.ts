@@ -156,7 +156,8 @@ describe('the locks of a cluster', () => {
       guarded: true,
       policies: ['clusterlockpolicy/strict'],
       enforcement: 'Deny',
-      findings: [],
+      // Its lease of three seconds is too short.
+      findings: [{ code: 'durations' }],
     });
     // It renews every 250 ms; a stamp and a `Date` have whole seconds.
     expect(row.renewedAgoMs!.min).toBeLessThan(1_500);
@@ -200,7 +201,7 @@ describe('the locks of a cluster', () => {
       lease: 'expired',
       policies: ['clusterlockpolicy/strict', `lockpolicy/${namespace.name}/lenient`],
       enforcement: 'Warn',
-      findings: [{ code: 'expired' }],
+      findings: [{ code: 'expired' }, { code: 'durations' }],
     });
     // Renewals do not count as changes.
     expect(changes.filter(({ name }) => name === 'orders')).toHaveLength(1);

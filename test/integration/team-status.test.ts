@@ -121,7 +121,7 @@ describe('`status -n team`', () => {
   });
 
   test('follows the team’s own `Deny` in an audit-only cluster', async () => {
-    await apply('audit', { enforcement: 'Audit' });
+    await apply('audit', { match: { namespaces: ['*'] }, enforcement: 'Audit' });
     await untilTheft('team', 'passes');
     const open = 'Not protected: 2 locks of team can be stolen.';
     expect((await status('admin', '--wait')).answer).toBe(`0 ${open}`);
