@@ -28,7 +28,8 @@ Exit codes:
   1  that could not be proven before the timeout
   2  wrong usage`;
 
-const namespaceHelp = 'a team’s namespace, for that alone; or lockwarden’s own, for the whole cluster';
+const namespaceHelp =
+  'a team’s namespace, for that alone; lockwarden’s own namespace means the whole cluster';
 
 export function addSuspendCommands(program: CliCommand): void {
   program

@@ -22,6 +22,7 @@ import type { Asked } from '../../../support/kube-client/fake-api-server.ts';
 import { patience } from '../../../support/patience.ts';
 import { changes, makeAuditOnly, suspendedByAlex, suspendNamespace } from './changes.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
+import { holdProtectedLock } from './protected-lock.ts';
 
 const pod = 'orders-controller-manager-7d4b9c6f5d-x2b4k';
 const identity = `${pod}_0d9a1c1e-7f5a-4a51-9d0e-2f3a7728950e`;
@@ -37,7 +38,7 @@ const { kubeconfig } = clusterPerTest((started) => {
   cluster.time.nowMs = () => t0 + nowMs;
   install(cluster);
   cluster.objects.set('/api/v1/namespaces/team', { metadata: metadataOf('team') });
-  cluster.leases('team', { orders: { holder: null } });
+  holdProtectedLock(cluster);
 });
 const common = { kubeconfig, lockwardenNamespace: ownNamespace, namespace: 'team' };
 

@@ -18,6 +18,7 @@ import { changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts
 import { patience } from '../../../support/patience.ts';
 import { changes, makeAuditOnly } from './changes.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
+import { holdProtectedLock } from './protected-lock.ts';
 
 const browser = await startChromium();
 afterAll(() => browser?.close());
@@ -145,6 +146,7 @@ describe.skipIf(browser === null)('an open page', () => {
   });
 
   it('follows each change within four seconds, or says that it is out of date', async () => {
+    holdProtectedLock(cluster);
     const page = await open(`${(await serve()).url}lease/team/orders`);
     for (const [name, change, shown] of changes) {
       await untilClaims(page, true);
@@ -206,6 +208,7 @@ describe.skipIf(browser === null)('an open page', () => {
   });
 
   it('shows a file while the cluster fails, and the cluster once it answers', async () => {
+    holdProtectedLock(cluster);
     const { intercept } = cluster;
     cluster.intercept = (asked) => (asked.reply(503, {}), true);
     const files = [tempFile(`${rejectionLine('', { time: new Date().toISOString() })}\n`)];

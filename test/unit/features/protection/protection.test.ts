@@ -619,7 +619,7 @@ describe('a cluster', () => {
       /^no: audit only.*kubectl label namespace lockwarden-system lockwarden.dev\/enforcement-$/,
     );
     expect(answer(storeWith(cluster('all', { enforcement: 'Warn' })), [])).toMatch(
-      /^no: warning only.*ClusterLockPolicy/,
+      /^no: warning only.*change clusterlockpolicy\/all/,
     );
   });
 
