@@ -1,5 +1,5 @@
 // npm runs this when it installs lockwarden from a git address, and runs nothing else then, so the program is built here. It also
-// runs this after `npm ci` in a checkout, which works without a build.
+// runs this after `npm ci` in a checkout, which works without a build, but starts faster with a bundle.
 import { execSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -36,3 +36,6 @@ if (needsBuild && !isInstallingForTheBuild) {
   process.exitCode =
     spawnSync(process.execPath, ['tools/package/build.ts'], { stdio: 'inherit' }).status ?? 1;
 }
+// If this fails, the checkout runs its sources.
+if (!needsBuild && existsSync('node_modules/esbuild'))
+  spawnSync(process.execPath, ['tools/package/checkout.ts'], { stdio: 'inherit' });

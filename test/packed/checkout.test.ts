@@ -1,0 +1,76 @@
+/** A copy of the checkout, which runs its bundle only while that is made of the files as they are. */
+import {
+  appendFileSync,
+  cpSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+
+import { root } from '../project/style/tree.ts';
+import { run } from './support.ts';
+
+let folder: string;
+const inCopy = (path: string): string => join(folder, path);
+
+/** The bundle's entry point is marked, so the output tells which of the two has run. */
+async function whatRuns(): Promise<'bundle' | 'sources'> {
+  const { code, stdout } = await run(process.execPath, ['bin/lockwarden.js', '--version'], folder);
+  expect(code).toBe(0);
+  return stdout.includes('bundle') ? 'bundle' : 'sources';
+}
+
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'lockwarden checkout-'));
+  for (const name of ['bin', 'src', 'tools', 'package.json', 'tsconfig.json'])
+    cpSync(join(root, name), inCopy(name), { recursive: true });
+  symlinkSync(join(root, 'node_modules'), inCopy('node_modules'));
+});
+
+beforeEach(async () => {
+  expect(await run(process.execPath, ['tools/package/checkout.ts'], folder)).toMatchObject({ code: 0 });
+  appendFileSync(inCopy('.bundle-checkout/lockwarden.js'), `\nconsole.log('bundle');`);
+  expect(await whatRuns()).toBe('bundle');
+});
+
+afterAll(() => rmSync(folder, { recursive: true }));
+
+it.each(['src/core/lock.ts', 'src/commands/ui/browser/refresh.js', 'tools/image/replacements.ts'])(
+  'an edit of %s ends the bundle, even if the file keeps its size and its time of modification',
+  async (path) => {
+    const { atime, mtime } = statSync(inCopy(path));
+    writeFileSync(inCopy(path), readFileSync(inCopy(path)));
+    utimesSync(inCopy(path), atime, mtime);
+    expect(await whatRuns()).toBe('sources');
+  },
+);
+
+it('a folder that is swapped for a copy ends the bundle', async () => {
+  cpSync(inCopy('src/text'), inCopy('other'), { recursive: true, preserveTimestamps: true });
+  rmSync(inCopy('src/text'), { recursive: true });
+  renameSync(inCopy('other'), inCopy('src/text'));
+  expect(await whatRuns()).toBe('sources');
+});
+
+it('the libraries are among the files that are compared, so an update of one ends the bundle', () => {
+  const sources = readFileSync(inCopy('.bundle-checkout/sources.json'), 'utf8');
+  expect(sources).toContain('node_modules/commander/');
+});
+
+it('a build that fails leaves no bundle that would run', async () => {
+  const file = inCopy('src/commands/certs/report.ts');
+  const text = readFileSync(file, 'utf8');
+  writeFileSync(file, `${text}\nconst`);
+  expect(await run(process.execPath, ['tools/package/checkout.ts'], folder)).toMatchObject({ code: 1 });
+  writeFileSync(file, text);
+  expect(await whatRuns()).toBe('sources');
+});
