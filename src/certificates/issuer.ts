@@ -2,9 +2,22 @@
  * The operations that generate keys and sign certificates. They run on Node's thread pool, so tests with a virtual clock wrap this
  * interface to learn when they finish.
  */
-import { carryOutStep } from './carry-out.ts';
-import { issueLeaf } from './leaf.ts';
+import type { carryOutStep } from './carry-out.ts';
+import type { issueLeaf } from './leaf.ts';
 
-export const webCryptoIssuer = { carryOut: carryOutStep, newLeaf: issueLeaf } as const;
+export interface CertificateIssuer {
+  readonly carryOut: typeof carryOutStep;
+  readonly newLeaf: typeof issueLeaf;
+}
 
-export type CertificateIssuer = typeof webCryptoIssuer;
+/** Loads the X.509 library at its first call, because most replicas never issue a certificate. */
+export const webCryptoIssuer: CertificateIssuer = {
+  async carryOut(...given) {
+    const library = await import('./carry-out.ts');
+    return library.carryOutStep(...given);
+  },
+  async newLeaf(...given) {
+    const library = await import('./leaf.ts');
+    return library.issueLeaf(...given);
+  },
+};

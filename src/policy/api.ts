@@ -7,7 +7,7 @@
  * server would store it as if the author had written it. Only the API server applies the `x-kubernetes-` keys, so code that reads a policy
  * must not rely on them.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { lockKinds } from '../core/lock.ts';
 import { enforcementActions, reasonDescriptions, type ViolationReason } from '../core/reasons.ts';
 import { adviceOnPolicyDuration, policyDurationPattern } from './duration.ts';

@@ -1,5 +1,5 @@
 /** JSON Schemas of the policy API: a plain one, and a strict one with which editors complete fields and mark unknown ones. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { JsonSchema } from '../text/input/json-schema.ts';
 import { apiVersion, type CustomKindDefinition } from './api.ts';
 

@@ -1,5 +1,7 @@
 /** Bundles the program. A pod then reads a few files instead of a thousand, and neither commands nor images carry unused code. */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
+import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { build, type BuildOptions, type Metafile, type Plugin } from 'esbuild';
@@ -96,5 +98,15 @@ export async function bundle(
     metafile: true,
     logLevel: 'warning',
   });
+  for (const file of Object.keys(metafile.outputs)) if (file.endsWith('.js')) toAscii(resolve(root, file));
   return metafile;
+}
+
+/**
+ * Escapes the other characters of a script. V8 keeps its text, and needs two bytes for every character if one is not ASCII. esbuild escapes
+ * them in strings, but not in regular expressions.
+ */
+function toAscii(file: string): void {
+  const escape = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  writeFileSync(file, readFileSync(file, 'utf8').replaceAll(/[\u0080-\uffff]/g, escape));
 }

@@ -15,6 +15,7 @@ const clientNode = '@kubernetes/client-node';
 
 export const replacements: readonly Replacement[] = [
   { importer: null, specifier: clientNode, file: 'client-node.ts' },
+  { importer: null, specifier: 'express', file: 'express.js' },
   { importer: `${clientNode}/dist/config.js`, specifier: './gen/index.js', file: 'no-models.ts' },
   { importer: `${clientNode}/dist/config.js`, specifier: 'undici', file: 'no-undici.ts' },
   { importer: `${clientNode}/dist/config.js`, specifier: './oidc_auth.js', file: 'no-oidc.ts' },

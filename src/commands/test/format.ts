@@ -2,7 +2,7 @@
  * The schema of `*.locktest.yaml`, from which the types, the validation and the JSON Schema for editors are derived. Most fields have
  * defaults, so that a simple test takes a few lines. Durations are parsed to milliseconds.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { lockKinds } from '../../core/lock.ts';
 import { apiVersion, clusterPolicyDefinition, lockPolicyDefinition } from '../../policy/api.ts';
 import { adviceOnBareNumber, parseDurationFlagMs } from '../../policy/duration.ts';

@@ -6,7 +6,7 @@
  * Losses and facts are zod schemas, because they are read back from the replicas' logs as untrusted input. Locks are named
  * `lease/NAMESPACE/NAME`, and pods `NAMESPACE/NAME`. Times are Unix milliseconds.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { passesToReplica } from '../../core/holder/holder-pod.ts';
 import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import type { Lockout } from '../../features/lockouts/lockout.ts';

@@ -2,7 +2,7 @@
  * Builds and parses the log line and the Event with which a replica reports a loss. Both carry the raw evidence as JSON, so that the CLI
  * can combine it with its own.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { truncateEventNote, type EventContent } from '../../kube-client/event.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';

@@ -1,5 +1,5 @@
 /** A bypass is a stored write that ended a live lease, although no replica is known to have allowed it. Pure. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { printable } from '../../text/print/text.ts';
 
 export const bypassMessage = 'lock write bypassed lockwarden';

@@ -3,7 +3,7 @@
  * field names are stored in clusters, so they must not be renamed.
  */
 import { hash } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';

@@ -2,7 +2,7 @@
  * The API of `LockFence`, the custom resource that says which resources only a lock's holder may write. This schema is the single source of
  * the TypeScript type, the run-time validation and the CRD. `kubectl explain` shows its descriptions.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { enforcementActions } from '../../core/reasons.ts';
 import {
   apiVersion,

@@ -2,7 +2,7 @@
  * Reads which locks the installed stand-in covers: the inverse of `tables.ts`. That can differ from what the policies ask for, because they
  * may have changed since, or a user may have printed it with `lockwarden render`. Pure.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AdmissionBindingSpec, AdmissionPolicySpec } from '../../kube-client/objects.ts';
 import {
   isBinding,

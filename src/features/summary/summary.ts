@@ -6,7 +6,7 @@
  * The field names are stored in clusters, so they must not be renamed. Unknown fields are kept, because different releases run side by
  * side.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { configMaps } from '../../kube-client/resources.ts';

@@ -3,7 +3,7 @@
  * explicitly. A candidate logs only its rejections, which differ from a thief's in that the expiry that they quote never moves, because no
  * holder renews. Never throws, because a log may contain anything.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { secondsLeftIn } from '../../core/message.ts';
 import { canaryLeaseName } from '../../core/names/canary.ts';
 import { lockKindPatterns } from '../../core/names/kind-names.ts';

@@ -2,7 +2,7 @@
  * The line of text that stores what replicas share about one lock: which pods held it, and who deleted it. It looks like
  * `lease/team/election [1,[...],null]`. It comes from a ConfigMap, so it is validated as untrusted input, and every part has a size limit.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../../core/memory/resource-version.ts';
 import { identityLengthMax } from '../../core/holder/holder-pod.ts';
 import { podIfSeen } from '../../core/memory/stored.ts';

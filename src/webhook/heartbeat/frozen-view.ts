@@ -7,7 +7,7 @@
  * in an annotation, and the stand-in rejects nothing where it sees exactly those. So it goes on working at other API servers, and at one
  * that has restarted.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { withAnnotations } from '../../kube-client/annotations.ts';
 import type { AdmissionPolicy, Lease } from '../../kube-client/objects.ts';
 import { canaryLeaseName } from '../../core/names/canary.ts';

@@ -4,7 +4,7 @@
  * Replicas may reach different API servers, and the Lease holds one report. A recent report is therefore replaced only by its author, or by
  * one that is at least as bad.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { withAnnotations } from '../../kube-client/annotations.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { parseJson } from '../../core/locks/json.ts';

@@ -3,7 +3,7 @@
  * docs/reference/logs.md explains them, and docs/review-record.schema.json is generated from this file.
  */
 import { lockKinds } from '../../core/lock.ts';
-import { z } from 'zod';
+import * as z from 'zod';
 import { enforcementActions, reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 
 /** The version of the record's schema. It is incremented when a key is removed or changes its meaning, not when one is added. */

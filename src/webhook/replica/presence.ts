@@ -5,7 +5,7 @@
  * The leader removes an old CA from the bundle only when no living replica needs it. A ConfigMap needs no connection from pod to pod, and
  * no permissions on pods.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import type { RotationPlan } from '../../certificates/plan.ts';
 import { parseJson } from '../../core/locks/json.ts';

@@ -2,7 +2,7 @@
  * How a replica reports its failing tasks: in the roster (`presence.ts`), and as warnings in its answers to the canary's probes. The
  * warnings work even if it cannot store anything.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { failureCauses, type ReplicaTaskFailure } from './tasks.ts';
 import { parseJson } from '../../core/locks/json.ts';
 

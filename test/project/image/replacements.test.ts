@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import { Router } from 'express';
 import { expect, it } from 'vitest';
 import { replacing, root } from '../../../tools/image/bundle.ts';
 import { replacementOf } from '../../../tools/image/replacements.ts';
@@ -23,5 +24,12 @@ it('a build fails with each replacement that it has not used', async () => {
   const stdin = { contents: "export * from 'zod';", resolveDir: root };
   const building = build({ stdin, bundle: true, write: false, logLevel: 'silent', plugins: [replacing()] });
   await expect(building).rejects.toThrow('client-node/dist/config.js does not import undici');
-  await expect(building).rejects.toHaveProperty('errors.length', 7);
+  await expect(building).rejects.toHaveProperty('errors.length', 8);
+});
+
+it('the router that replaces the index of express is the one that express exports', async () => {
+  const replaced = (await import(pathToFileURL(join(root, 'tools/image/express.js')).href)) as {
+    Router: unknown;
+  };
+  expect(replaced.Router).toBe(Router);
 });

@@ -1,5 +1,5 @@
 /** Runs `lockwarden review --cluster` on the demo's namespace, and reads its output. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { isTransientError } from '../../../kube-client/errors.ts';
 import { runReviewCommand } from '../../review/review.ts';
 import { lockwardenNamespace, namespace } from './cluster.ts';

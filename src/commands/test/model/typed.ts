@@ -3,7 +3,7 @@
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/coordination/v1/types.go (LeaseSpec)
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/coordination/validation/validation.go (ValidateLeaseSpec)
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { LockKind } from '../../../core/lock.ts';
 import { isObject, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { didYouMean } from '../../../text/input/nearest.ts';
