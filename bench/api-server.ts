@@ -12,6 +12,8 @@
  * registration, so the alternatives use the three namespaces that it excludes by default (src/policy/built-in.ts). There, the API server
  * checks only the namespace's name and converts no object for lockwarden.
  *
+ * The last release is measured first, on the same API server.
+ *
  * The API server's CPU time is not measured: its garbage collections and background work cannot be assigned to single writes.
  */
 import '../test/support/cut-off.ts';
@@ -22,12 +24,13 @@ import { objectAt, type JsonObject } from '../src/core/locks/json.ts';
 import { startServe, untilInCharge, type ServeProcess } from '../test/integration/support/serve-process.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
 import { Namespace, withRecord, type Plural } from '../test/support/kube-client/cluster.ts';
+import { buildRelease, lastRelease } from '../test/support/releases.ts';
 import { callCounts, conditionSeconds, type CallCounts } from './support/call-counts.ts';
 import { installCrds, startPlane } from './support/control-plane.ts';
 import { enforceByHand, untilEnforcedByHand } from './support/hand-written.ts';
-import { startControllerRuntime } from './support/peer.ts';
+import { startControllerRuntime, type Peer } from './support/peer.ts';
 import { untilRejected } from './support/rejection.ts';
-import { registerConditionalPeer, registerPeer } from './support/registration.ts';
+import { registerConditionalPeer, registerPeer, unregisterConditionalPeer } from './support/registration.ts';
 import { printRow, writeResult } from './support/result.ts';
 import { fillTable } from './support/teams.ts';
 import { takeTurns } from './support/turns.ts';
@@ -139,13 +142,21 @@ function verifyCalls(
   }
 }
 
-async function measure(operation: Operation, lockwarden: ServeProcess): Promise<object> {
-  process.stdout.write(`${operation.name}\n`);
+async function startWays(operation: Operation): Promise<ReadonlyMap<Way, Write>> {
   const ways = new Map<Way, Write>();
   for (const way of operation.ways) {
     const Kind = way === 'conditional' ? LabelledNamespace : Namespace;
     ways.set(way, await operation.start(new Kind(client, namespaceOf[way])));
   }
+  return ways;
+}
+
+/** Both versions write the same objects. */
+const startedWays = new Map<Operation, Promise<ReadonlyMap<Way, Write>>>();
+
+async function measure(operation: Operation, lockwarden: ServeProcess): Promise<object> {
+  process.stdout.write(`${operation.name}\n`);
+  const ways = await startedWays.getOrInsertComputed(operation, startWays);
   const turns = Math.ceil(Number(flags.turns) * operation.share);
   const warmUp = Math.ceil(turns / 10);
   const before = await callCounts(kubeconfig, lockwarden);
@@ -163,25 +174,37 @@ async function measure(operation: Operation, lockwarden: ServeProcess): Promise<
   };
 }
 
-try {
-  await using peer = await startControllerRuntime();
-  await prepareCluster();
-  await using lockwarden = startServe({ kubeconfig });
+/** Runs this checkout, or another `program`, and measures the operations. */
+async function measureVersion(peer: Peer, chosen: readonly Operation[], program?: string): Promise<object[]> {
+  await using lockwarden = startServe({ kubeconfig, ...(program !== undefined && { program }) });
   await untilInCharge(client);
-  await registerPeer(client, peer, {
-    namespace: namespaceOf['controller-runtime'],
-    resources: ['leases', 'configmaps'],
-  });
   await registerConditionalPeer(client, peer, {
     namespace: namespaceOf.conditional,
     labels: conditionalLabels,
   });
-  await untilEnforcedByHand(new Namespace(client, namespaceOf.policy));
   await untilStandInLoaded();
   const results: object[] = [];
-  for (const operation of operations) results.push(await measure(operation, lockwarden));
+  for (const operation of chosen) results.push(await measure(operation, lockwarden));
+  await unregisterConditionalPeer(client);
+  lockwarden.signal('SIGTERM');
+  await lockwarden.exit;
+  return results;
+}
+
+try {
+  await using peer = await startControllerRuntime();
+  await prepareCluster();
+  await registerPeer(client, peer, {
+    namespace: namespaceOf['controller-runtime'],
+    resources: ['leases', 'configmaps'],
+  });
+  await untilEnforcedByHand(new Namespace(client, namespaceOf.policy));
+  const onLeases = operations.filter(({ ways }) => ways === leaseWays);
+  const release = await measureVersion(peer, onLeases, (await buildRelease(lastRelease)).program);
+  const results = await measureVersion(peer, operations);
   await writeResult(flags['full-table'] === true ? 'api-server-full-table' : 'api-server', {
     operations: results,
+    release,
   });
 } finally {
   await plane.stop();

@@ -1,10 +1,11 @@
 /**
- * Measures what it costs to follow locks that are renewed: a whole replica, a client-go informer, and a floor that only parses events.
+ * Measures what it costs to follow locks that are renewed: a whole replica, one of the last release, a client-go informer, and a floor that
+ * only parses events.
  * Each rate is measured by itself, and for the replica again with takeovers. The last rate is meant to be more than a replica can follow.
  * `--candidates` adds a policy that names the candidates of all locks.
  *
- *   node bench/renewals.ts [--locks 100000] [--rates 1000,10000,50000] [--seconds 30] [--runs 2] [--only lockwarden|informer|floor]
- *      [--candidates] [--label renewals]
+ *   node bench/renewals.ts [--locks 100000] [--rates 1000,10000,50000] [--seconds 30] [--runs 2]
+ *      [--only lockwarden,release,informer,floor] [--candidates] [--label renewals]
  */
 import '../test/support/cut-off.ts';
 import { spawn, type ChildProcess } from 'node:child_process';
@@ -16,10 +17,11 @@ import { parseArgs } from 'node:util';
 
 import { Namespace } from '../test/support/kube-client/cluster.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
+import { buildRelease, lastRelease } from '../test/support/releases.ts';
 import { buildProgram } from '../tools/image/program.ts';
 import { installCrds, startPlane } from './support/control-plane.ts';
 import { peerFile } from './support/peer.ts';
-import { cpuSecondsOf, residentMiBOf } from './support/processes.ts';
+import { anonymousMiBOf, cpuSecondsOf, residentMiBOf } from './support/processes.ts';
 import { Feed, newLeases } from './support/renewals/feed.ts';
 import { namespaceOf } from './support/renewals/leases.ts';
 import { settle, startOnFeed } from './support/renewals/replica.ts';
@@ -35,7 +37,7 @@ const { values: flags } = parseArgs({
     rates: { type: 'string', default: '1000,10000,50000' },
     seconds: { type: 'string', default: '30' },
     runs: { type: 'string', default: '2' },
-    only: { type: 'string' },
+    only: { type: 'string', default: 'lockwarden,release,informer,floor' },
     candidates: { type: 'boolean' },
     label: { type: 'string', default: 'renewals' },
   },
@@ -75,13 +77,15 @@ async function heapMiBIn(replica: ChildProcess): Promise<number> {
   }
 }
 
-async function startLockwarden(feed: Feed): Promise<Follower> {
-  const replica = await startOnFeed(plane, feed, { nodeFlags: heapOnSignal });
+async function startLockwarden(feed: Feed, script?: string): Promise<Follower> {
+  await shareFacts(plane.client, ownNamespace, feed.leases);
+  const replica = await startOnFeed(plane, feed, { nodeFlags: heapOnSignal, script });
   return { ...replica, heapMiB: () => heapMiBIn(replica.process) };
 }
 
 const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
   lockwarden: startLockwarden,
+  release: async (feed) => startLockwarden(feed, (await buildRelease(lastRelease)).program),
   informer: async ({ url }) => {
     const source = {
       name: 'informer-peer',
@@ -97,7 +101,7 @@ const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
     return { process: child };
   },
   floor: ({ url }) =>
-    Promise.resolve({ process: spawn(process.execPath, [peerFile('watch-floor.ts'), url, caFile]) }),
+    Promise.resolve({ process: spawn(process.execPath, [peerFile('watch-floor.js'), url, caFile]) }),
 };
 
 async function measure(feed: Feed, follower: Follower, rate: number): Promise<object> {
@@ -115,6 +119,7 @@ async function measure(feed: Feed, follower: Follower, rate: number): Promise<ob
   const alone = {
     ...(await follow(url === undefined ? seconds / 3 : seconds)),
     residentMiB: await residentMiBOf(pid),
+    anonymousMiB: await anonymousMiBOf(pid),
   };
   if (url === undefined) return alone;
   const [{ cores: coresWithTakeovers }, took] = await Promise.all([
@@ -164,14 +169,13 @@ async function nameCandidates(): Promise<void> {
   }
 }
 
-const isChosen = (name: string): boolean => (flags.only ?? name) === name;
+const isChosen = (name: string): boolean => flags.only.split(',').includes(name);
 const rows: object[] = [];
 try {
   await Namespace.create(plane.client, ownNamespace);
   await installCrds(plane.client);
   if (flags.candidates === true) await sleep(1_000).then(nameCandidates);
   for (let run = 1; run <= Number(flags.runs); run += 1) {
-    if (isChosen('lockwarden')) await shareFacts(plane.client, ownNamespace, newLeases(locks, expiredLocks));
     for (const [name, start] of Object.entries(followers))
       if (isChosen(name)) rows.push(...(await following(name, start)));
   }

@@ -7,26 +7,35 @@ import { once } from 'node:events';
 
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
 import { Namespace } from '../test/support/kube-client/cluster.ts';
+import { buildRelease, lastRelease } from '../test/support/releases.ts';
 import { buildProgram } from '../tools/image/program.ts';
 import { installCrds, startPlane } from './support/control-plane.ts';
 import { cpuSecondsOf, peakResidentMiBOf, pidOfDescendant } from './support/processes.ts';
-import { program, startReplica } from './support/replica.ts';
+import { program, startReplica, type ReplicaOptions } from './support/replica.ts';
 import { printRow, writeResult } from './support/result.ts';
 import { inRounds } from './support/rounds.ts';
 
 const configMaps = 400;
 const kibibytes = 900;
-const modes = { default: [], 'leases-only': ['--leases-only'] };
+type Mode = Pick<ReplicaOptions, 'serveFlags' | 'script'>;
+const modes: Readonly<Record<string, Mode>> = {
+  default: {},
+  'leases-only': { serveFlags: ['--leases-only'] },
+  'leases-only, last release': {
+    serveFlags: ['--leases-only'],
+    script: (await buildRelease(lastRelease)).program,
+  },
+};
 
 await buildProgram(program);
 const plane = await startPlane();
 const { client, kubeconfig } = plane;
 
-async function measure(serveFlags: readonly string[]): Promise<object> {
+async function measure(mode: Mode): Promise<object> {
   const apiServer = await pidOfDescendant('kube-apiserver');
   const cpuBefore = await cpuSecondsOf(apiServer);
   const startedMs = performance.now();
-  const replica = await startReplica({ name: 'bench', kubeconfig, serveFlags });
+  const replica = await startReplica({ name: 'bench', kubeconfig, ...mode });
   const figures = {
     readySeconds: (performance.now() - startedMs) / 1_000,
     peakMiB: await peakResidentMiBOf(replica.pid),
@@ -45,7 +54,7 @@ try {
   const data = { text: 'x'.repeat(kibibytes * 1_024) };
   for (let index = 0; index < configMaps; index += 1)
     await team.post('configmaps', `large-${index}`, { data });
-  const results = await inRounds<readonly string[]>(modes, measure);
+  const results = await inRounds(modes, measure);
   const rows = results.map(([name, figures]) => printRow({ name, ...figures }));
   await writeResult('start', { configMaps, kibibytes, rows });
 } finally {

@@ -37,12 +37,17 @@ export function residentMiBOf(pid: number): Promise<number> {
   return memoryOf(pid, 'VmRSS');
 }
 
+/** The part of it that is no copy of a file, and that the kernel therefore cannot drop. Linux only. */
+export function anonymousMiBOf(pid: number): Promise<number> {
+  return memoryOf(pid, 'RssAnon');
+}
+
 /** The peak since the process started. Linux only. */
 export function peakResidentMiBOf(pid: number): Promise<number> {
   return memoryOf(pid, 'VmHWM');
 }
 
-async function memoryOf(pid: number, field: 'VmRSS' | 'VmHWM'): Promise<number> {
+async function memoryOf(pid: number, field: 'VmRSS' | 'RssAnon' | 'VmHWM'): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8');
   return Number(new RegExp(`^${field}:\\s+(?<kib>\\d+) kB$`, 'mu').exec(status)?.groups?.['kib']) / 1_024;
 }

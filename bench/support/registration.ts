@@ -45,6 +45,10 @@ export async function registerConditionalPeer(
   });
 }
 
+export async function unregisterConditionalPeer(client: KubeClient): Promise<void> {
+  await client.request({ method: 'DELETE', path: `${webhookConfigurationsApiPath}/${conditionalName}` });
+}
+
 function entryFor(
   { url, caPem }: Peer,
   { namespace, resources, operations = ['UPDATE'] }: Calls,

@@ -1,4 +1,5 @@
-/** The least that following Leases costs in Node: it parses each event, and keeps nothing. `node watch-floor.ts URL CA_FILE` */
+// The least that following Leases costs in Node: it parses each event, and keeps nothing. `node watch-floor.js URL CA_FILE`
+// Plain JavaScript, because Node's TypeScript parser would add to its memory.
 import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { createInterface } from 'node:readline';
