@@ -5,10 +5,8 @@ import type { Clock } from '../../runtime/clock.ts';
 import { LockwardenError, messageOf, misusedFlagError, usageError } from '../../runtime/errors.ts';
 import { readText } from '../../text/input/files.ts';
 import { distinctFiles } from '../../text/input/folders.ts';
-import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import { findSuites } from './find.ts';
-import { LiveSuiteRunner } from './live/run.ts';
-import { TestSession } from './live/session.ts';
 import { runSuiteOffline } from './offline/run.ts';
 import { jsonReportOf } from './report/json.ts';
 import { junitReportOf } from './report/junit.ts';
@@ -20,9 +18,7 @@ import { describeUntestedPolicies } from './untested.ts';
 import { FileWatch } from './watch-files.ts';
 import { createTextStyler, supportsColour } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
-import { showProgress } from '../../text/print/progress.ts';
 import { abortOnSignal } from '../cli/signals.ts';
-import { readTestInstallation } from './installation.ts';
 import type { CommandIo } from '../cli/io.ts';
 
 const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf };
@@ -170,19 +166,12 @@ function selectTests(suite: Suite, pattern: RegExp): Suite {
   return { ...suite, tests: suite.tests.filter(({ name }) => pattern.test(`${suite.name}/${name}`)) };
 }
 
+/** Loads the client of a cluster only now, because it is half of the code that an offline run would load. */
 async function runOnCluster(
   suites: Suite[],
   settings: Settings,
   io: TestCommandIo,
 ): Promise<readonly SuiteResult[]> {
-  const session = new TestSession(kubeconfigOf(settings), io.clock, io.signal);
-  const output = showProgress(io.stderr);
-  const runner = new LiveSuiteRunner(session, output, () => readTestInstallation(session.admin));
-  try {
-    return await runner.run(suites, settings.scale);
-  } finally {
-    session.admin.close();
-    output.done();
-    for (const note of runner.notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
-  }
+  const live = await import('./on-cluster.ts');
+  return live.runOnCluster(suites, settings, io);
 }
