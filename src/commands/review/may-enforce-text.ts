@@ -83,7 +83,7 @@ function untriedLines({ untried }: MayEnforceReport): readonly string[] {
   if (untried === null) return ['Some locks may not have changed hands: they could not all be listed.'];
   if (untried.length === 0) return [];
   const names = printable(someOf(untried), lineMax);
-  return [`No handover was seen for ${countWithNoun(untried.length, 'held lock')}: ${names}.`];
+  return [`No change of holder was seen for ${countWithNoun(untried.length, 'held lock')}: ${names}.`];
 }
 
 function someOf(locks: readonly string[]): string {
