@@ -1,9 +1,10 @@
 /** The command line of `npm run deploy`. */
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { Command, Option } from 'commander';
 import { foldersOf } from '../../src/commands/install/components.ts';
 import type { SharedFlags } from '../../src/commands/install/command.ts';
 import { withSharedFlags } from '../../src/commands/install/flags.ts';
 import { parseNamespace } from '../../src/webhook/replica/config.ts';
+import { registryOption } from '../image/ship.ts';
 
 export interface DeployOptions {
   /** The repository of the image, without a tag. */
@@ -32,7 +33,7 @@ interface Flags extends SharedFlags {
 export function deployOptionsOf(args: readonly string[]): DeployOptions {
   const command = withSharedFlags(new Command('npm run deploy --'))
     .description('Build the image of this checkout, bring it to a cluster, and install lockwarden with it.')
-    .option('--registry <prefix>', 'push the image as PREFIX/lockwarden', registryOf)
+    .addOption(registryOption())
     .addOption(
       new Option('--kind [cluster]', 'load it into a kind cluster instead')
         .preset('kind')
@@ -59,11 +60,4 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
     pullSecret: flags.pullSecret ?? null,
     print: flags.print ?? false,
   };
-}
-
-function registryOf(value: string): string {
-  if (/^[\w][\w.-]*(:\d+)?(\/[a-z0-9][a-z0-9._-]*)*\/?$/.test(value)) return value.replace(/\/$/, '');
-  throw new InvalidArgumentError(
-    'Give a host and a path in small letters, without a tag, such as registry.example/team.',
-  );
 }

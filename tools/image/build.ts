@@ -1,30 +1,35 @@
 /**
- * `npm run image`: builds the image with Docker. These variables override the defaults:
+ * `npm run image`: builds the image with Docker. With `--registry`, it also pushes the image, and prints its name. These variables override
+ * the defaults:
  *
- *   IMAGE              the tag
+ *   IMAGE              the tag, without `--registry`
  *   BASE, BUILDER      the runtime and build images
  *   PROGRAM=prebuilt   builds the program outside the container, which then needs no network and no separate builder
  *   SOURCE             the repository URL for the image's label
  */
-import { join } from 'node:path';
-import { execaSync } from 'execa';
+import { Command } from 'commander';
 
-import { root } from './bundle.ts';
-import { pinnedBase } from './dockerfile.ts';
-import { buildArguments, buildProgram, imageArguments, imageTag, programFolder } from './program.ts';
+import { exitCodeOf, messageOf } from '../../src/runtime/errors.ts';
+import { run } from '../run.ts';
+import { imageTag } from './program.ts';
+import { prepareBuild, registryOption, shipToRegistry } from './ship.ts';
 
-/** The arguments of `docker` that build the image. With `PROGRAM=prebuilt`, the program is built first. */
-export async function prepareBuild(tag: string): Promise<readonly string[]> {
-  const { BASE = pinnedBase(), PROGRAM } = process.env;
-  const isPrebuilt = PROGRAM === 'prebuilt';
-  if (isPrebuilt) await buildProgram(join(root, programFolder));
-  const BUILDER = process.env['BUILDER'] ?? (isPrebuilt ? BASE : pinnedBase());
-  const settings = { BASE, BUILDER, PROGRAM, ...imageArguments() };
-  return ['build', '--tag', tag, ...buildArguments(settings), root];
+async function push(repository: string): Promise<void> {
+  const tag = await shipToRegistry(repository);
+  console.log(`Pushed ${repository}:${tag}`);
+  console.log(`For Helm: --set image.repository=${repository},image.tag=${tag}`);
 }
 
-if (import.meta.main) {
-  const docker = execaSync('docker', await prepareBuild(imageTag()), { stdio: 'inherit', reject: false });
-  if (docker.code !== undefined) console.error(`docker cannot be run: ${docker.originalMessage ?? ''}`);
-  process.exitCode = docker.exitCode ?? 1;
+const { registry } = new Command('npm run image --')
+  .description('Build the image of this checkout. It changes no cluster.')
+  .addOption(registryOption())
+  .parse()
+  .opts<{ readonly registry?: string }>();
+
+try {
+  if (registry === undefined) run('docker', await prepareBuild(imageTag()), { isInteractive: true });
+  else await push(`${registry}/lockwarden`);
+} catch (error) {
+  console.error(`image: ${messageOf(error)}`);
+  process.exitCode = exitCodeOf(error);
 }

@@ -137,7 +137,7 @@ spec: {{- toYaml $entry.spec | nindent 2 }}
 {{- $isPinned := or .Values.image.digest (contains "@" (toString .Values.image.tag)) -}}
 {{- $isUnowned := or (not .Values.image.repository) (regexMatch "^((ghcr|docker)[.]io/)?lockwarden/lockwarden$" $repository) -}}
 {{- if and $isUnowned (not $isPinned) -}}
-{{- fail "set image.repository to your own: the chart of a checkout has no image; `npm run deploy -- --registry PREFIX --print` builds one" -}}
+{{- fail "set image.repository to your own: the chart of a checkout has no image; `npm run image -- --registry PREFIX` builds and pushes one" -}}
 {{- end -}}
 {{- with .Values.image -}}
 {{ $repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
