@@ -180,7 +180,7 @@ describe('`status -n team`', () => {
 /** The blocks of one language in a recipe. */
 function blocksOf(title: string, language: string): readonly string[] {
   const section =
-    [read('docs/policies.md'), read('docs/emergency.md')]
+    [read('docs/reference/policies.md'), read('docs/emergency.md')]
       .join('')
       .split(/^#+ /mu)
       .find((each) => each.startsWith(title)) ?? '';
@@ -222,7 +222,7 @@ test('the recipe for CI finds an exemption that a later floor cancels', async ()
   const policy = { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockPolicy', metadata, spec };
   await writeFile(join(folder, 'policy.yaml'), stringify(policy));
   const asTeam = (commands: string) => shell(`export KUBECONFIG='${kubeconfigOf('admin')}'\n${commands}`);
-  const check = () => asTeam(blocksOf('Find in CI', 'sh').join(''));
+  const check = () => asTeam(blocksOf('Check a policy against the floors', 'sh').join(''));
   const stealAsDana = (namespace: string, lock: string) =>
     shell(
       `kubectl --as=dana --as-group=system:masters -n ${namespace} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"dana-'$RANDOM'"}}'`,

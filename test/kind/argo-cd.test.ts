@@ -1,4 +1,4 @@
-/** The life of an installation under the real Argo CD, with the Application and the commands of docs/platforms.md. */
+/** The life of an installation under the real Argo CD, with the Application and the commands of docs/gitops.md. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,11 +33,12 @@ let cluster: KindCluster;
 let platform: Platform;
 let leaders: SteadyLeaders;
 
-/** The first block of code in a version's section "GitOps" that contains `text`. */
+/** The first block of code in a version's guide to GitOps that contains `text`. */
 async function blockOfManual({ checkout }: Version, text: string): Promise<string> {
-  const manual = await readFile(join(checkout, 'docs/platforms.md'), 'utf8');
-  const section = manual.slice(manual.indexOf('## GitOps'));
-  const blocks = [...section.matchAll(/```\w+\n(.*?)```/gs)].map(([, code = '']) => code);
+  // In 0.10.0, the guide is a section of the page on platforms.
+  const page = checkout === root ? 'docs/gitops.md' : 'docs/platforms.md';
+  const manual = await readFile(join(checkout, page), 'utf8');
+  const blocks = [...manual.matchAll(/```\w+\n(.*?)```/gs)].map(([, code = '']) => code);
   const block = blocks.find((code) => code.includes(text));
   if (block === undefined) throw new Error(`the manual has no code with \`${text}\``);
   return block;

@@ -1,4 +1,4 @@
-/** The upgrade from the last release and the way back, with the commands of docs/install.md and that release's own image, chart and manifests. */
+/** The upgrade from the last release and the way back, with the commands of the manual and that release's own image, chart and manifests. */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 

@@ -37,7 +37,7 @@ lockwarden-system, whatever the namespace of the release. Locks in this namespac
 {{- end -}}
 {{- $override := .Values.namespaceOverride -}}
 {{- if and $installed $override (ne $installed $override) -}}
-{{- fail (printf "lockwarden runs in the namespace %s, and an upgrade cannot move it to %s: uninstall it first (docs/install.md#uninstall)" $installed $override) -}}
+{{- fail (printf "lockwarden runs in the namespace %s, and an upgrade cannot move it to %s: uninstall it first (docs/helm.md#uninstall)" $installed $override) -}}
 {{- end -}}
 {{- coalesce $override $installed (ternary "lockwarden-system" .Release.Namespace (eq .Release.Namespace "default")) -}}
 {{- end -}}

@@ -96,7 +96,7 @@ function managedByTool(object: KubeObject | null, field: readonly string[], home
   const first =
     owner.name === 'Helm' && release !== undefined
       ? `Run ${inlineStep`helm uninstall ${release} -n ${namespace}`}`
-      : `It comes from ${owner.source}. Remove it there first (docs/install.md#uninstall)`;
+      : `It comes from ${owner.source}. Remove it there first (docs/gitops.md#uninstall)`;
   return `${owner.name} manages this installation. ${first}. Then ${inlineStep`lockwarden uninstall -n ${home}`} removes what is left.`;
 }
 

@@ -23,8 +23,8 @@ it('comparison.md has the result of each attempt in which a strong check is wron
   );
 });
 
-it('docs/concepts.md has the sums', () => {
-  const [, section = ''] = read('docs/concepts.md').split('## Why not an admission policy?');
+it('comparison.md has the sums', () => {
+  const [section = ''] = read('docs/reference/comparison.md').split('## The cases');
   const shown = [...section.matchAll(/^\| [^|]+ \| (\d+) \| (\d+)/gmu)].map((row) =>
     row.slice(1).map(Number),
   );

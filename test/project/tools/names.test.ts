@@ -123,7 +123,7 @@ describe('a release', () => {
       ([, each]) => each,
     );
     expect(charts).toEqual(Array(3).fill(`oci://ghcr.io/jane/charts/lockwarden --version ${ownVersion()}`));
-    expect(chart).toContain(`(https://github.com${source}/docs/install.md#upgrade)`);
+    expect(chart).toContain(`(https://github.com${source}/docs/helm.md#upgrade)`);
     expect(textAt('charts/lockwarden/templates/NOTES.txt')).toContain(`${source}/docs/emergency.md`);
   });
 

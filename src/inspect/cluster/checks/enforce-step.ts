@@ -18,7 +18,7 @@ export interface EnforceStep {
   readonly command?: string;
 }
 
-export const modeManual = 'docs/install.md#change-the-mode';
+export const modeManual = 'docs/reference/installation.md#the-mode';
 
 /**
  * The edits that make saved manifests enforce. Printing a file again would need its flags and its version, and would drop the user's
