@@ -459,3 +459,6 @@ export const policyResources: Readonly<
   LockPolicy: { apiVersion, plural: lockPolicyDefinition.plural },
   ClusterLockPolicy: { apiVersion, plural: clusterPolicyDefinition.plural },
 };
+
+/** The reason of `Ready` that `lockwarden uninstall` leaves on fences and policies. */
+export const uninstalledReason = 'Uninstalled';

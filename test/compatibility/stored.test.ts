@@ -17,11 +17,7 @@ import {
   installRecordKey,
 } from '../../src/inspect/cluster/snapshot/declared-components.ts';
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
-import {
-  incidentAnnotation,
-  leaderLostLogMessage,
-  parseLossWithFacts,
-} from '../../src/diagnosis/incidents/incident-record.ts';
+import { incidentAnnotation } from '../../src/diagnosis/incidents/incident-record.ts';
 import { leaseRecordFromSpec } from '../../src/election/record.ts';
 import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { parseFence } from '../../src/features/fences/parse.ts';
@@ -49,6 +45,7 @@ import { readWebhookCopy } from '../../src/webhook/registration/webhook-copy.ts'
 import { CallKey } from '../../src/webhook/replica/call-key.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
+import { leaderLostLogMessage, parseLossWithFacts } from '../../src/symptoms/loss-record.ts';
 
 /** Rotations were recorded within minutes of this. */
 function recordedAtMs(object: JsonObject): number {

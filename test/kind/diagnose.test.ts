@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { runDiagnoseCommand } from '../../src/commands/diagnose/diagnose.ts';
-import type { LockLossCause } from '../../src/diagnosis/evidence/evidence.ts';
 import type { LockLossIncident } from '../../src/diagnosis/incidents/incident.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
@@ -12,6 +11,7 @@ import { resultOf } from '../support/commands/io.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, currentHolder, holderAfterRenewal } from './support/electors.ts';
+import type { LockLossCause } from '../../src/symptoms/loss.ts';
 
 const namespace = 'diagnose';
 const polling = { timeout: 180_000, interval: 3_000 };

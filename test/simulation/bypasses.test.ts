@@ -1,7 +1,6 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
 import { bypassMessage, bypassEventReason, describeBypass } from '../../src/features/bypasses/bypass.ts';
 import { summaryConfigMapName, bypassesConfigMapName } from '../../src/webhook/replica/names.ts';
 import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';
@@ -16,6 +15,7 @@ import type { Replica } from './replica.ts';
 import { play, type Scenario } from './scenario.ts';
 import { steal } from './thief.ts';
 import { clientGoTiming } from './workload.ts';
+import { leaderLostLogMessage } from '../../src/symptoms/loss-record.ts';
 
 /** A lock with a live lease, under replicas that have settled. */
 async function heldLock({ cluster }: Scenario, leaseMs = 120_000): Promise<{ stage: Stage; holder: Writer }> {

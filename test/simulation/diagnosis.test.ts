@@ -1,8 +1,6 @@
 /** Compares the causes that the replicas log with the faults that were injected. The replicas have no log of a candidate to help them. */
 import { expect, test } from 'vitest';
 import { describeLock } from '../../src/core/lock.ts';
-import type { LockLossCause } from '../../src/diagnosis/evidence/evidence.ts';
-import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
 import type { LockLossIncident } from '../../src/diagnosis/incidents/incident.ts';
 import { scoreOf } from '../support/features/diagnosis-score.ts';
 import type { Cluster } from './cluster.ts';
@@ -10,6 +8,8 @@ import { cutOff, inject, pause, type FaultName } from './faults.ts';
 import type { Pod } from './pod.ts';
 import { play, type Scenario } from './scenario.ts';
 import { clientGoTiming, randomWorkload, type Workload } from './workload.ts';
+import type { LockLossCause } from '../../src/symptoms/loss.ts';
+import { leaderLostLogMessage } from '../../src/symptoms/loss-record.ts';
 
 /** Does something to a leader, and returns the causes that are true for it. */
 type Hit = (leader: Pod, workload: Workload, cluster: Cluster) => readonly LockLossCause[];

@@ -1,12 +1,12 @@
 /** The replicas name the fault that cost a lock its leader. */
 import { expect, test } from 'vitest';
-import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause } from './faults.ts';
 import type { Pod } from './pod.ts';
 import { play } from './scenario.ts';
 import { steal } from './thief.ts';
 import { clientGoTiming } from './workload.ts';
+import { leaderLostLogMessage } from '../../src/symptoms/loss-record.ts';
 
 const faults: Readonly<Record<string, (cluster: Cluster, leader: Pod) => unknown>> = {
   Crashed: (_, leader) => leader.kill(),

@@ -1,10 +1,10 @@
 /** Compares the cause that lockwarden gives for a lost leader with the faults that were injected. */
-import type { LockLossCause } from '../../src/diagnosis/evidence/evidence.ts';
 import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Cluster } from './cluster.ts';
 import { excuseAmong } from './excuses.ts';
 import type { Replica } from './replica.ts';
 import type { Workload } from './workload.ts';
+import type { LockLossCause } from '../../src/symptoms/loss.ts';
 
 interface Happening {
   readonly causes: readonly LockLossCause[];

@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import { lockoutMessage } from '../../src/features/lockouts/lockout.ts';
-import { leaderLostLogMessage } from '../../src/diagnosis/incidents/incident-record.ts';
 import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { testMarkKey, testMarkValue } from '../../src/webhook/policies/test-marks.ts';
 import { heldRecord, readingOf, withRecord } from './dialects.ts';
 import { Stage } from './habits/stage.ts';
 import { ownNamespace } from './replica.ts';
 import { play, type Scenario } from './scenario.ts';
+import { leaderLostLogMessage } from '../../src/symptoms/loss-record.ts';
 
 const messages = [
   'lock write rejected',

@@ -10,8 +10,8 @@ import { lastRenewalStamp } from '../../core/time/stamps.ts';
 import { withoutExpiredMarks } from '../../webhook/policies/test-marks.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import { readLockouts } from '../../features/lockouts/lockout.ts';
-import { addLockEvidence, mayBeElectionLock } from '../../diagnosis/evidence/elections.ts';
-import { isCandidateFact, type DiagnosisEvidence, type LockLoss } from '../../diagnosis/evidence/evidence.ts';
+import { addLockEvidence } from '../../diagnosis/evidence/elections.ts';
+import { isCandidateFact, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { addLossEvidence } from '../../diagnosis/incidents/incident-record.ts';
 import type { LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import { KnownPods, withPodsCorrected } from '../../diagnosis/evidence/known-pods.ts';
@@ -51,6 +51,8 @@ import { dropUntiedLogs } from './log-ties.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
+import { mayBeElectionLock } from '../../policy/election-locks.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 /** Which locks to diagnose in a cluster, and how far back. */
 export interface ClusterQuestion extends ReadScope {

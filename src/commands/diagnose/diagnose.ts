@@ -16,11 +16,11 @@ import { parsePeriod } from '../cli/period.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { parseLockArgument } from '../cli/lock-name.ts';
 import { ProgressLine } from '../cli/progress.ts';
-import { auditSourceOf } from '../output/audit-logs.ts';
 import { renderDiagnosisReport } from './diagnosis-text.ts';
 import { askedPeriodOf } from '../cli/review-io.ts';
 import { diagnoseNeedsCluster } from './sources.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
+import { auditSourceOf } from '../../inspect/audit-logs/command-source.ts';
 
 export interface DiagnoseOptions extends KubeconfigFlags {
   readonly lock?: string;

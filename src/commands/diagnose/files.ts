@@ -13,7 +13,6 @@ import type { AuditRequestFields } from '../../inspect/audit-logs/audit-line.ts'
 import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
 import { PolicyTestRequests } from '../../inspect/audit-logs/audit-tests.ts';
 import { PodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
-import { inputCaveats, describeDamagedEvents } from '../../inspect/past-writes/caveats.ts';
 import { IncidentAudit } from '../../inspect/audit-logs/incident-audit.ts';
 import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { longLinesMessage } from '../../text/input/looks-like.ts';
@@ -29,6 +28,7 @@ import {
 } from '../../inspect/logs/log-evidence.ts';
 import { NewestRecords } from './newest-records.ts';
 import type { WorkQuestion } from './work.ts';
+import { inputCaveats, describeDamagedEvents } from '../../inspect/audit-logs/input-caveats.ts';
 
 interface FilesQuestion extends Omit<WorkQuestion, 'sinceMs'> {
   readonly logs: readonly string[];

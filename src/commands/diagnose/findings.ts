@@ -1,7 +1,7 @@
 /** Adds the problems that `lockwarden locks` finds to `lockwarden diagnose`, so that a user need not run both commands. */
 import { describeLock, parseLockRef } from '../../core/lock.ts';
 import { isOwnLock } from '../../core/names/neighbours.ts';
-import { findCandidatesByLock, listedPodOf } from '../../diagnosis/candidates/candidates.ts';
+import { findCandidatesByLock } from '../../diagnosis/candidates/candidates.ts';
 import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import type { LockLossDiagnosis, LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import { describeRivals } from '../../diagnosis/candidates/rivals.ts';
@@ -14,6 +14,7 @@ import { summarizeLosses } from '../../inspect/cluster/reading/findings/brief-di
 import { readFindingEvidence } from '../../inspect/cluster/reading/findings/read-findings.ts';
 import { problemsOfAllLocks } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
+import { listedPodOf } from '../../kube-client/pod-workloads.ts';
 
 /** Finds the problems of the diagnosed locks, as of the moment at which `cluster` listed them. */
 export async function readLockProblems(

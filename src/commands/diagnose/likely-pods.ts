@@ -4,8 +4,8 @@
  */
 import type { Pod } from '../../kube-client/objects.ts';
 import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
-import { guessWorkloadKey } from '../../diagnosis/evidence/workloads.ts';
-import { parseOptionalTimestampMs, namespacedPodName } from '../../diagnosis/evidence/pod-facts.ts';
+import { parseOptionalTimestampMs } from '../../diagnosis/evidence/pod-facts.ts';
+import { guessWorkloadKey, namespacedPodName } from '../../kube-client/pod-workloads.ts';
 
 /** The current or the previous run of a container. Each run has its own log. */
 export interface ContainerRun {

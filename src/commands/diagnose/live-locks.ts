@@ -10,7 +10,6 @@ import { parseLockRef, type LockRef, type LockState } from '../../core/lock.ts';
 import { dualLockKindOf } from '../../features/failover/dual-lock.ts';
 import { readReleaseStop } from '../../features/failover/stop.ts';
 import { suspensionPlace } from '../../webhook/judge/suspension.ts';
-import type { LockLoss } from '../../diagnosis/evidence/evidence.ts';
 import { failoverClusterRoleName } from '../../diagnosis/remedies/early-release.ts';
 import type { CurrentLockInCluster, ReleaseSetup } from '../../diagnosis/remedies/inputs.ts';
 import { readIfPermitted } from '../../inspect/cluster/reading/installation.ts';
@@ -19,6 +18,7 @@ import type { ClusterEvidenceReader } from './cluster.ts';
 import { forEachConcurrently } from './for-each.ts';
 import { isReleaseDenied } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 /**
  * LIMIT: the policies of at most this many namespaces are read, because each takes nine requests. For further namespaces, the advice says

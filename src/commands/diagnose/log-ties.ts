@@ -6,13 +6,13 @@ import { parseLockRef } from '../../core/lock.ts';
 import { isCandidateFact, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { withPodsCorrected } from '../../diagnosis/evidence/known-pods.ts';
 import { isLockNameIncomplete, withLocksCompleted } from '../../diagnosis/evidence/lock-names.ts';
-import { guessWorkloadKey } from '../../diagnosis/evidence/workloads.ts';
 import type { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { forEachConcurrently } from './for-each.ts';
 import { accountOf, isStaticPod, mayUpdateLock, mountsNoToken, usesOwnKubeconfig } from './pod-access.ts';
+import { guessWorkloadKey } from '../../kube-client/pod-workloads.ts';
 
 /** What has been read from the cluster. Pods are named `NAMESPACE/NAME`. */
 interface Cluster {

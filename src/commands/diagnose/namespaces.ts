@@ -7,10 +7,11 @@ import type { WatchedObject } from '../../kube-client/resource.ts';
 import { coreEvents, pods } from '../../kube-client/resources.ts';
 import { addEventEvidence, addSharingEvidence } from '../../inspect/cluster/checks/event-facts.ts';
 import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
-import { lifecycleFactsOfPod, namespacedPodName } from '../../diagnosis/evidence/pod-facts.ts';
+import { lifecycleFactsOfPod } from '../../diagnosis/evidence/pod-facts.ts';
 import { forEachListed } from '../../inspect/cluster/reading/read.ts';
 import { sketchPod, type PodSketch } from './likely-pods.ts';
 import { resultOrKubeError } from '../../kube-client/errors.ts';
+import { namespacedPodName } from '../../kube-client/pod-workloads.ts';
 
 /** LIMIT: the timeout for listing all pods. It suffices for tens of thousands, and leaves the rest of a minute for logs. */
 const listMaxMs = 15_000;

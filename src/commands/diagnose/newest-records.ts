@@ -1,7 +1,7 @@
 /** Keeps what lockwarden's logs say about locks in bounded memory, for logs of any length, number and order. */
-import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
 import { emptyEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { addToEvidence, type LockRecord } from '../../inspect/logs/log-evidence.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 /** LIMIT: the diagnosis of this many takes about 40 MiB. A cluster logs a few hundred in a night. */
 export const keptRecordsMax = 10_000;

@@ -14,12 +14,8 @@ import { formatStep, inlineStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';
 import { brokenRecordAdvice } from '../../diagnosis/remedies/advice.ts';
-import {
-  evidenceLengthMax,
-  type LockLossCause,
-  type DiagnosisFact,
-} from '../../diagnosis/evidence/evidence.ts';
 import type { LockLossIncident } from '../../diagnosis/incidents/incident.ts';
+import { evidenceLengthMax, type LockLossCause, type DiagnosisFact } from '../../symptoms/loss.ts';
 
 /** LIMIT: a lock with an ambiguous annotation is stuck after this long without a write. Slow leaders renew once a minute. */
 const quietMs = 75_000;

@@ -6,8 +6,12 @@ import { describeLock } from '../../core/lock.ts';
 import { containsPodName } from '../../core/holder/pod-names.ts';
 import { podNamePattern } from '../../features/fences/pods.ts';
 import type { CandidatePodWrite } from './suggested-resources.ts';
-import { mayBeLeaderWork } from '../../inspect/audit-logs/work/overlaps.ts';
-import type { PodRequest, PodTerm, PodElectionRole } from '../../inspect/audit-logs/work/role.ts';
+import {
+  type PodRequest,
+  type PodTerm,
+  type PodElectionRole,
+  mayBeLeaderWork,
+} from '../../inspect/audit-logs/work/role.ts';
 import type { PodBoundToToken } from '../../history/event.ts';
 import { leaseExpiryToleranceMs } from '../../history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';

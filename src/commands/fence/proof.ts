@@ -13,8 +13,7 @@ import { quoteUntrustedText } from '../../core/message.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { hasAnchor } from '../../webhook/registration/anchors.ts';
-import { describeFence, fenceWorkloadOf, type LockFence } from '../../features/fences/api.ts';
-import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
+import { fenceWorkloadOf, type LockFence } from '../../features/fences/api.ts';
 import { describeFenceGap, findFenceGaps, type FenceGap } from '../../features/fences/gaps.ts';
 import { installedFences } from '../../features/fences/installed.ts';
 import { fencePolicyName } from '../../features/fences/objects.ts';
@@ -42,6 +41,7 @@ import {
   type TrialOutcome,
   type FencedLease,
 } from './stale-view.ts';
+import { describeFence, fenceRejectionSuffix } from '../../webhook/registration/fence-names.ts';
 
 /** One dry run: the write of one pod to one resource on one API server, and its outcome. */
 export interface FenceTrial extends TrialOutcome {

@@ -3,7 +3,6 @@ import { withoutLogin } from '../../kube-client/cluster-urls.ts';
 import { redactUrlCredentials } from '../../kube-client/errors.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { describeFence } from '../../features/fences/api.ts';
 import { withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import { findOwnNamespace } from '../../inspect/cluster/reading/own-namespace.ts';
 import {
@@ -22,6 +21,7 @@ import { defaultOwnNamespace } from '../cli/command.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 import { readFencesFromFiles } from './files.ts';
+import { describeFence } from '../../webhook/registration/fence-names.ts';
 
 interface FenceProveOptions extends KubeconfigFlags {
   readonly files: readonly string[];

@@ -1,5 +1,4 @@
 /** Reads the installation that a cluster already has, and checks that the cluster can take the new one. */
-import { lockFenceResource } from '../../features/fences/api.ts';
 import { declaredComponentsIn, isBindingOf } from '../../inspect/cluster/snapshot/declared-components.ts';
 import { installedVersionOf } from '../../inspect/cluster/snapshot/health/outdated-replicas.ts';
 import { ownBindingLocation } from '../../inspect/cluster/reading/own-namespace.ts';
@@ -21,6 +20,7 @@ import { componentNames, folderOfComponent, ordered, policyComponents } from './
 import { recordIn, type InstallRecord } from './record.ts';
 import { deploymentPlace } from '../../inspect/cluster/reading/installation.ts';
 import { serviceNamespaceOf } from '../../inspect/cluster/snapshot/own-objects.ts';
+import { storedFences } from '../../webhook/registration/fence-names.ts';
 
 /** What a cluster has of an earlier installation. */
 export interface Installed {
@@ -155,7 +155,7 @@ async function withoutDeletedPolicies(
  * @throws LockwardenError; KubeError
  */
 export async function requireNoFences(client: KubeClient): Promise<void> {
-  const fences = await listWithoutPaging(client, lockFenceResource).catch(nullOnErrorKind('not-found'));
+  const fences = await listWithoutPaging(client, storedFences).catch(nullOnErrorKind('not-found'));
   if (fences !== null && fences.length > 0)
     throw usageError(
       `delete your LockFences before you remove the component; ${inlineStep`kubectl get lockfences -A`} lists them`,

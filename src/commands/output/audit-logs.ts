@@ -9,12 +9,7 @@ import {
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { printable } from '../../text/print/text.ts';
 import type { CommandIo } from '../cli/io.ts';
-import { ProgressLine } from '../cli/progress.ts';
-
-/** The audit logs to read, with a progress line on standard error. */
-export function auditSourceOf(files: readonly string[], { stdin, stderr }: CommandIo): AuditLogSource {
-  return { files, stdin, progress: new ProgressLine(stderr, 'looking at locks') };
-}
+import { auditSourceOf } from '../../inspect/audit-logs/command-source.ts';
 
 /**
  * Like `auditSourceOf`, but warns early if the log has Leases only at the level Metadata, which is too little to check their writes. It

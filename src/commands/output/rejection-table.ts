@@ -1,5 +1,4 @@
 /** Formats logged rejections as a table, JSON, YAML or CSV. */
-import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
 import { stringify } from 'csv-stringify/sync';
 import { formatStreamItem } from '../../text/print/data.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
@@ -10,6 +9,7 @@ import { describeOutcome, outcomeColors, describeWriter } from '../../inspect/lo
 import { padToWidth } from '../../text/print/width.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler, type TextStyle } from '../../text/print/terminal.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 export type RejectionOutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
 

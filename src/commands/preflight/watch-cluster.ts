@@ -1,8 +1,7 @@
 /** Watches a cluster's locks, so that `lockwarden preflight` can say which writes would be rejected. It writes nothing. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { monotonicMs } from '../../core/time/time.ts';
-import { mayBeElectionLock } from '../../diagnosis/evidence/elections.ts';
-import { gapsPerAnalysis } from '../../diagnosis/warnings/renewal-series.ts';
+import { gapsPerAnalysis } from '../../symptoms/renewal-series.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { checkerCaveats } from '../../inspect/past-writes/caveats.ts';
@@ -21,6 +20,7 @@ import { readIsRegistered } from '../../inspect/cluster/reading/findings/read-fi
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 import { policiesUnreadMessage } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
+import { mayBeElectionLock } from '../../policy/election-locks.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was rejected, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';

@@ -1,5 +1,4 @@
 /** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV. */
-import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
 import { inlineStep, shellStep } from '../../text/print/advice.ts';
 import { formatData } from '../../text/print/data.ts';
 import { countWithNoun } from '../../text/print/words.ts';
@@ -10,7 +9,7 @@ import type { PastViolationRecord } from '../../inspect/past-writes/past-records
 import { lostLeadersSection } from '../output/incident-text.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { describeWriter } from '../../inspect/logs/rejections.ts';
-import { violationLogMessages } from '../../webhook/log/record.ts';
+import { violationLogMessages, loggedLockName } from '../../webhook/log/record.ts';
 import { printable } from '../../text/print/text.ts';
 import { cellLengthMax, emptyCell } from '../../text/print/cells.ts';
 import {

@@ -2,8 +2,6 @@
  * Finds one logged rejection by the uid of its admission request, with the lock's other records and a policy that would let the write pass.
  */
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
-import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
-import type { LockLoss } from '../../diagnosis/evidence/evidence.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { PolicyPredictor, logPredictor } from './enforcing.ts';
@@ -28,6 +26,8 @@ import { mergeRepeats, isDuplicateIdentityRejection } from '../../inspect/logs/r
 import { isInPeriod } from '../../inspect/logs/asked-period.ts';
 import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
 import { policyChangesIn } from '../../inspect/cluster/snapshot/loaded-policies.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 /** A logged rejection, with its lock's history and the way to allow the write. */
 export interface RejectionWithRemedy {

@@ -8,7 +8,6 @@ import type { LogLevel } from '../../webhook/log/log-level.ts';
 import { clipPeriods, type TimeCoverage, type TimePeriod } from '../../features/summary/coverage.ts';
 import { leasesOnlyPeriodsIn, type SummaryNote } from '../../features/summary/summary.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
-import { readFenceNames } from '../../inspect/cluster/reading/fences.ts';
 import { isNamespaceMissing } from '../../inspect/cluster/reading/read.ts';
 import { isInPeriod } from '../../inspect/logs/asked-period.ts';
 import { LogCollector, type LogListeners } from '../../inspect/logs/collector.ts';
@@ -24,6 +23,7 @@ import {
 } from '../../inspect/logs/source.ts';
 import { SummaryOverlap } from '../../inspect/logs/overlap.ts';
 import { noSummary, readPresentOutage, readSummary } from '../../inspect/logs/summary.ts';
+import { readFenceNames } from '../../inspect/cluster/reading/fence-names.ts';
 
 interface LogEntryListeners extends LogListeners {
   /** Whether the changes of holder are needed. The summary only counts them, so a time that only it covers is then a gap. */

@@ -15,7 +15,6 @@ import {
 } from '../../inspect/cluster/checks/holder-clock.ts';
 import type { LoggedHolderChange, LoggedViolation } from '../../inspect/logs/entry.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
-import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
 import { lockOf } from '../../enforcing/rejections.ts';
 import type { PolicyPredictor, RejectionPredictor } from './enforcing.ts';
 import {
@@ -26,6 +25,7 @@ import {
   type EnforcedLock,
 } from '../../enforcing/requirements.ts';
 import type { SeenClients } from './seen-clients.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 /** A lock's current holder, with the settings that the lock would have once enforcement is on. */
 export interface PresentHolder extends Omit<RecordWithRequester, 'clockBehindMs'> {

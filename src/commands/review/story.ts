@@ -1,5 +1,5 @@
 /** Explains one rejected write to an on-call engineer, from the log entries about its lock. Pure. */
-import { sharedIdentityRemedy } from '../../diagnosis/warnings/shared-identity.ts';
+import { sharedIdentityRemedy } from '../../symptoms/shared-identity.ts';
 import { textAt } from '../../core/locks/json.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { reasonDescriptions, remedyForReason } from '../../core/reasons.ts';
@@ -23,10 +23,10 @@ import {
   shortUsername,
   userWhoFreedLock,
 } from '../../inspect/logs/rejections.ts';
-import type { LockLoss } from '../../diagnosis/evidence/evidence.ts';
 import { outcomesOf, type LoggedWrite } from '../../inspect/logs/outcomes.ts';
 import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 /** The explanation of a rejection, in chapters such as Who and Evidence. `lockwarden review show -o json` prints it. */
 export interface RejectionExplanation {

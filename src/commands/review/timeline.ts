@@ -7,8 +7,6 @@ import { parseLockArgument } from '../cli/lock-name.ts';
 import { renderTimelinePage } from './drawing/html.ts';
 import { renderTimelineText } from './drawing/text.ts';
 import { withCaveatsPrinted, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
-import type { LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
-import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { isInPeriod, type AskedPeriod } from '../../inspect/logs/asked-period.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedLockName } from '../../inspect/logs/entry.ts';
@@ -27,6 +25,8 @@ import {
   type TimeCoverage,
 } from '../../features/summary/coverage.ts';
 import { processIo } from '../cli/io.ts';
+import type { LossWithFacts } from '../../symptoms/loss-record.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 export interface TimelineOptions extends SourceFlags {
   readonly lock: string;

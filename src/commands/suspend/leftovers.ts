@@ -24,7 +24,6 @@ import {
 } from '../../webhook/registration/suspension.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
-import { isFencePolicy } from '../../features/fences/objects.ts';
 import { standInPolicyNames } from '../../webhook/replica/names.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
 import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
@@ -44,6 +43,7 @@ import { formatStep } from '../../text/print/advice.ts';
 import type { TheftDryRunResult } from './probes.ts';
 import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
 import { selectorNamespaceOf } from '../../inspect/cluster/snapshot/own-objects.ts';
+import { isFencePolicy } from '../../webhook/registration/fence-names.ts';
 
 const removeBinding: Step = ['kubectl', 'delete', 'validatingadmissionpolicybinding'];
 

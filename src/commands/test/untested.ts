@@ -1,8 +1,8 @@
 /** Finds the policies and fences that suites name, but that no test tries. */
-import { describeFence } from '../../features/fences/api.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Suite } from './suite.ts';
 import { fenceTriedFor } from './tested-fence.ts';
+import { describeFence } from '../../webhook/registration/fence-names.ts';
 
 /** A policy or fence in one suite. */
 interface Use {

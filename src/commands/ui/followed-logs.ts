@@ -1,5 +1,4 @@
 /** Follows lockwarden's logs or the given files for the live page, and keeps their newest records. */
-import type { LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import type { UnreadData } from '../../inspect/cluster/snapshot/limits.ts';
 import { periodBefore } from '../../inspect/logs/asked-period.ts';
@@ -11,6 +10,7 @@ import { defaultRequestTimeoutMs } from '../../kube-client/client.ts';
 import { isTransientError, KubeError } from '../../kube-client/errors.ts';
 import { Backoff } from '../../runtime/backoff.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
+import type { LossWithFacts } from '../../symptoms/loss-record.ts';
 
 /** LIMIT: the pods' logs are read one day back. */
 export const uiHistoryMs = 86_400_000;

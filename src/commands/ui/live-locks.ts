@@ -1,7 +1,5 @@
 /** Supplies `lockwarden ui` with the current locks and the last day's log records. It writes nothing. */
 import type { MonotonicMs } from '../../core/time/time.ts';
-import { loggedLockName } from '../../diagnosis/evidence/checked-writes.ts';
-import type { LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import {
   assessCluster,
@@ -29,6 +27,8 @@ import { holderCell, protectionCell } from '../locks/locks-columns.ts';
 import { countedStateOf, isExcludedByDesign } from '../locks/locks-summary.ts';
 import { FollowedLogs } from './followed-logs.ts';
 import { WatchedLocks } from './watched-locks.ts';
+import type { LossWithFacts } from '../../symptoms/loss-record.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 /** A lock that exists in the cluster, or appears in lockwarden's logs. */
 export interface ShownLock extends LoggedLockName {

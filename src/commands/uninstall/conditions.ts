@@ -1,13 +1,12 @@
 /** Corrects the conditions of the policies and fences that stay. No replica is left to do that, so they would go on claiming protection. */
 import { formatMetaV1Time } from '../../core/locks/recorded-time.ts';
-import { uninstalledReason } from '../../features/fences/status.ts';
 import { readServerTimeMs } from '../../inspect/cluster/reading/installation.ts';
 import { forEachListed } from '../../inspect/cluster/reading/read.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { patch } from '../../kube-client/requests.ts';
-import type { LockPolicyObject, PolicyStatus } from '../../policy/api.ts';
+import { type LockPolicyObject, type PolicyStatus, uninstalledReason } from '../../policy/api.ts';
 import { policyKinds } from '../cli/crds.ts';
 
 /** A policy or a fence whose conditions are those that a replica has written. */

@@ -6,7 +6,6 @@
  */
 import { caSecretName } from '../../certificates/secret-store.ts';
 import { canaryLeaseName } from '../../core/names/canary.ts';
-import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
 import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';
 import { ownerOf } from '../../kube-client/owner.ts';
 import type { Resource } from '../../kube-client/paths.ts';
@@ -29,6 +28,7 @@ import {
 import { replicasConfigMapName } from '../../webhook/replica/presence.ts';
 import { crdPlace, crdResource, policyKinds } from '../cli/crds.ts';
 import { flowControlApi } from '../../inspect/cluster/reading/read-fit.ts';
+import { fencePolicyNamePrefix } from '../../webhook/registration/fence-names.ts';
 
 type Matcher = (metadata: ObjectMeta) => boolean;
 

@@ -3,65 +3,18 @@
  * the other pods of their workloads. Pure.
  */
 import type { Pod } from '../../kube-client/objects.ts';
-import { isInFinalPhase } from '../../kube-client/pod-reports.ts';
 import { parseLockRef } from '../../core/lock.ts';
 import { containsNodeName } from '../../core/holder/pod-names.ts';
 import { withCandidate, type CandidatePod } from '../../history/candidates.ts';
-import { hasWorkloadMoved, guessWorkloadKey } from '../evidence/workloads.ts';
-import type {
-  LockAcquisition,
-  DiagnosisEvidence,
-  DiagnosisFact,
-  DiagnosisFactOfKind,
-  LockLoss,
-} from '../evidence/evidence.ts';
+import { hasWorkloadMoved } from '../evidence/workloads.ts';
+import type { LockAcquisition, DiagnosisEvidence, DiagnosisFactOfKind } from '../evidence/evidence.ts';
 import { isSecondPodRejection } from '../evidence/failure.ts';
 import { withPodsCorrected } from '../evidence/known-pods.ts';
 import { withLocksCompleted } from '../evidence/lock-names.ts';
 import { mergeLosses } from '../evidence/merge.ts';
-import { namespacedPodName, defaultGraceMs } from '../evidence/pod-facts.ts';
-
-/** A pod that was listed in the cluster. It is `gone` if it has finished or is being deleted. */
-export interface ListedPod extends Pick<CandidatePod, 'pod' | 'workload'> {
-  readonly state: 'runs' | 'gone';
-  /** The name of its node; empty if it is not known. */
-  readonly node: string;
-}
-
-export function listedPodOf(pod: Pod): ListedPod {
-  const hasEnded = pod.metadata?.deletionTimestamp != null || isInFinalPhase(pod);
-  return {
-    pod: namespacedPodName(pod),
-    workload: ownerKeyOf(pod),
-    state: hasEnded ? 'gone' : 'runs',
-    node: pod.spec?.nodeName ?? '',
-  };
-}
-
-/** The workload that controls a pod: for a Deployment's pod, the Deployment and not its ReplicaSet. Null for a bare pod or a static pod. */
-export function workloadOwningPod({
-  metadata,
-}: Pod): { readonly kind: string; readonly name: string } | null {
-  const { labels = {}, ownerReferences = [] } = metadata ?? {};
-  const { kind = 'Node', name = '' } = ownerReferences.find(({ controller }) => controller === true) ?? {};
-  // A static pod is owned by its Node, which is no workload: the static pods of one node have nothing else in common.
-  if (kind === 'Node') return null;
-  // SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/ (a ReplicaSet is named DEPLOYMENT-HASH)
-  const hash = `-${labels['pod-template-hash'] ?? ''}`;
-  return kind === 'ReplicaSet' && name.endsWith(hash)
-    ? { kind: 'Deployment', name: name.slice(0, -hash.length) }
-    : { kind, name };
-}
-
-/** The key of the workload that owns a pod. It equals the key that is guessed from the pod's name, wherever that name shows the owner. */
-function ownerKeyOf(pod: Pod): string {
-  const owner = workloadOwningPod(pod);
-  if (owner === null) return `Pod/${namespacedPodName(pod)}`;
-  const { kind, name } = owner;
-  // `Generated` is the kind that is guessed for a DaemonSet, because its pods are named like those of a Job.
-  const byName = kind === 'ReplicaSet' ? guessWorkloadKey(namespacedPodName(pod)) : null;
-  return byName ?? `${kind === 'DaemonSet' ? 'Generated' : kind}/${pod.metadata?.namespace ?? ''}/${name}`;
-}
+import { defaultGraceMs } from '../evidence/pod-facts.ts';
+import type { DiagnosisFact, LockLoss } from '../../symptoms/loss.ts';
+import { type ListedPod, guessWorkloadKey } from '../../kube-client/pod-workloads.ts';
 
 /** Whether a candidate that is not gone has waited for the lock, or failed to get it, after `sinceMs`. */
 export function isLockWanted(candidates: readonly CandidatePod[], sinceMs: number): boolean {

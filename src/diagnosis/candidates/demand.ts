@@ -3,9 +3,11 @@
  *
  * INVARIANT: commands, Events and gauges all get this answer from `whyAbandoned`, and differ only in the facts that they have.
  */
-import { hasWorkloadMoved, guessWorkloadKey } from '../evidence/workloads.ts';
-import type { DiagnosisFactOfKind as Fact, LockLoss } from '../evidence/evidence.ts';
+import { hasWorkloadMoved } from '../evidence/workloads.ts';
+import type { DiagnosisFactOfKind as Fact } from '../evidence/evidence.ts';
 import type { FactIndex } from '../evidence/fact-index.ts';
+import { type LockLoss, noKnownCandidate } from '../../symptoms/loss.ts';
+import { guessWorkloadKey } from '../../kube-client/pod-workloads.ts';
 
 /** LIMIT: nobody leaves a broken rollout alone for a day. After that, a program that ignores its old lock is taken not to need it. */
 const longVacancyMs = 86_400_000;
@@ -13,7 +15,6 @@ const longVacancyMs = 86_400_000;
 const taskMaxMs = 600_000;
 /** LIMIT: more locks of one workload are not compared with the lost one. */
 const holdingsMax = 100;
-export const noKnownCandidate = 'no pod is known to want it';
 
 interface Signs {
   /** Whether a candidate waits for the lock, or fails to get it. */

@@ -1,11 +1,12 @@
 /** Finds the pods that could take a lock after its last holder. Pure. */
 import type { Pod } from '../../kube-client/objects.ts';
-import { differInReplicaSet, guessWorkloadKey } from '../evidence/workloads.ts';
 import { isLongVacant } from './demand.ts';
-import type { DiagnosisFactOfKind as Fact, LockLoss } from '../evidence/evidence.ts';
+import type { DiagnosisFactOfKind as Fact } from '../evidence/evidence.ts';
 import { findElectionFlag } from './election-flags.ts';
-import { namespacedPodName } from '../evidence/pod-facts.ts';
 import { roundingMs } from '../evidence/timing.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
+import { differInReplicaSet } from '../../core/holder/pod-names.ts';
+import { guessWorkloadKey, namespacedPodName } from '../../kube-client/pod-workloads.ts';
 
 /** Whether a pod runs the program that held the lock. Both are named as `NAMESPACE/NAME`. */
 export function isHeir(pod: string, loss: LockLoss): boolean {

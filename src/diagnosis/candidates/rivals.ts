@@ -3,12 +3,9 @@ import { parseLockRef } from '../../core/lock.ts';
 import { isIstioLock, isExcludedNamespace } from '../../policy/built-in.ts';
 import { printable } from '../../text/print/text.ts';
 import type { CandidatePod } from '../../history/candidates.ts';
-import { isSystemLease } from '../evidence/elections.ts';
-import { evidenceLengthMax } from '../evidence/evidence.ts';
 import { isLockNameIncomplete } from '../evidence/lock-names.ts';
-
-export const twoWorkloadsAdvice =
-  'If they manage different objects, give each a lock name or a lock namespace of its own; the setting is often called election id. If they manage the same objects, keep the one lock, because two would mean two leaders, and stop the one that you do not need.';
+import { isSystemLease } from '../../policy/election-locks.ts';
+import { evidenceLengthMax } from '../../symptoms/loss.ts';
 
 /** Whether several workloads may use a lock on purpose, as with Istio's locks and the heartbeats of nodes and API servers. */
 export function isLockSharedByDesign(lock: string): boolean {

@@ -4,12 +4,8 @@
  */
 import type { Circumstances } from './circumstances.ts';
 import { causesOfLockLoss } from './classify.ts';
-import {
-  newLoss,
-  type DiagnosisFact,
-  type DiagnosisFactOfKind,
-  type LockLoss,
-} from '../evidence/evidence.ts';
+import { newLoss, type DiagnosisFactOfKind } from '../evidence/evidence.ts';
+import type { DiagnosisFact, LockLoss } from '../../symptoms/loss.ts';
 
 type Bypass = DiagnosisFactOfKind<'bypass'>;
 

@@ -1,13 +1,15 @@
 /** Selects, by lock, pod and time, the facts that bear on one loss of a lock. Pure. */
-import { differInDeployment, guessWorkloadKey } from '../evidence/workloads.ts';
+import { differInDeployment } from '../evidence/workloads.ts';
 import { candidateFromFact, isLockWanted } from '../candidates/candidates.ts';
-import type { DiagnosisFactOfKind as Fact, LockLoss } from '../evidence/evidence.ts';
+import type { DiagnosisFactOfKind as Fact } from '../evidence/evidence.ts';
 import type { FactIndex } from '../evidence/fact-index.ts';
 import { isSecondPodRejection } from '../evidence/failure.ts';
 import { wasDelayedInServer } from '../evidence/meanwhile.ts';
 import { defaultGraceMs as graceMs, guessHolderPod, wasKilledBySignal } from '../evidence/pod-facts.ts';
 import { isUndated, roundingMs, simultaneousMs, usualDeadlineMs, usualLeaseMs } from '../evidence/timing.ts';
 import { whyAbandoned } from '../candidates/demand.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
+import { guessWorkloadKey } from '../../kube-client/pod-workloads.ts';
 
 type Failure = Fact<'failed'>;
 

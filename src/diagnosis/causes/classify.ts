@@ -6,7 +6,7 @@
 import { containsPodName } from '../../core/holder/pod-names.ts';
 import { isLiveAtAge, leaseExpiryToleranceMs } from '../../history/term.ts';
 import { isReleasePrompt, earliest, mayHaveReleased, type Circumstances } from './circumstances.ts';
-import { wasHandedOnByHolder, type LockLossCause } from '../evidence/evidence.ts';
+import { wasHandedOnByHolder } from '../evidence/evidence.ts';
 import {
   causeProvenBy,
   controlPlaneSign,
@@ -18,6 +18,7 @@ import {
 import { isSecondPodRejection } from '../evidence/failure.ts';
 import { slowReadMs, wasDelayedInServer } from '../evidence/meanwhile.ts';
 import { roundingMs } from '../evidence/timing.ts';
+import type { LockLossCause } from '../../symptoms/loss.ts';
 
 type Found = LockLossCause | null;
 

@@ -1,8 +1,9 @@
 /** Picks the failed request, or the log line about the control plane, that best explains why a holder could not renew. Pure. */
 import type { Circumstances } from './circumstances.ts';
-import type { DiagnosisFactOfKind as Fact, LockLossCause } from '../evidence/evidence.ts';
+import type { DiagnosisFactOfKind as Fact } from '../evidence/evidence.ts';
 import { isDenial, type LockRequestErrorKind as ErrorKind } from '../evidence/failure.ts';
 import { simultaneousMs, usualDeadlineMs } from '../evidence/timing.ts';
+import type { LockLossCause } from '../../symptoms/loss.ts';
 
 type Failure = Fact<'failed'>;
 

@@ -5,14 +5,10 @@ import { formatTimeSpan } from '../../core/time/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import { describeBypass } from '../../features/bypasses/bypass.ts';
 import type { Circumstances } from './circumstances.ts';
-import {
-  wasHandedOnByHolder,
-  type LockLossCause,
-  type DiagnosisFactOfKind,
-  type LockLoss,
-} from '../evidence/evidence.ts';
+import { wasHandedOnByHolder, type DiagnosisFactOfKind } from '../evidence/evidence.ts';
 import { errorBehindTimeouts, clearestFailure, controlPlaneSign } from './failed-requests.ts';
 import { isUndated, roundingMs } from '../evidence/timing.ts';
+import type { LockLossCause, LockLoss } from '../../symptoms/loss.ts';
 
 /** Formats a duration, with tenths of a second only below 100 s. */
 export function formatDiagnosisDuration(ms: number): string {

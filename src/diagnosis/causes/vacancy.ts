@@ -1,7 +1,7 @@
 /** Tells from later evidence how long a lock stayed without a leader. Pure. */
 import { lockoutExpiryMs } from '../../features/lockouts/lockout.ts';
-import type { LockLoss } from '../evidence/evidence.ts';
 import type { FactIndex } from '../evidence/fact-index.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 /**
  * Extends a lock's time without a leader for as long as lockwarden went on rejecting its candidates. A replica logs that time only once,

@@ -6,18 +6,14 @@ import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import { serviceAccountOf } from '../../core/holder/identity.ts';
 import { containsPodName, workloadOf } from '../../core/holder/pod-names.ts';
 import { printable } from '../../text/print/text.ts';
-import { isSecondPodViolation } from '../warnings/shared-identity.ts';
+import { isSecondPodViolation } from '../../symptoms/shared-identity.ts';
 import { namesCandidate } from '../../history/election.ts';
 import { leaseExpiryToleranceMs } from '../../history/term.ts';
-import {
-  newLoss,
-  evidenceLengthMax,
-  type DiagnosisEvidence,
-  type DiagnosisFactOfKind,
-  type LockLoss,
-} from './evidence.ts';
+import { newLoss, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
 import { protectiveReasons } from './failure.ts';
 import { guessHolderPod } from './pod-facts.ts';
+import { evidenceLengthMax, type LockLoss } from '../../symptoms/loss.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 /** The fields that all log lines about a checked write have. docs/reference/logs.md describes them. */
 interface LoggedWrite {
@@ -51,10 +47,6 @@ interface LoggedHolderChange extends LoggedWrite {
   readonly elapsedMinMs: number | null;
   readonly elapsedMaxMs: number | null;
   readonly leaseDurationMs: number | null;
-}
-
-export function loggedLockName({ lockKind, namespace, name }: Omit<LoggedWrite, 'holder'>): string {
-  return `${lockKind.toLowerCase()}/${namespace}/${name}`;
 }
 
 /**

@@ -1,32 +1,12 @@
-/** Tells elections from Leases with another purpose, and reads what a lock object reveals about its past holders. */
+/** Reads what a lock object reveals about its past holders. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { showsRenewal } from '../../core/holder/running-election.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
-import { builtInSettings, isExcludedNamespace, nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { isKubectlOrLockwarden } from '../../history/event.ts';
 import { leaseExpiryToleranceMs } from '../../history/term.ts';
 import { truncatedIdentity, newLoss, type DiagnosisEvidence } from './evidence.ts';
 import { guessHolderPod } from './pod-facts.ts';
 import { roundingMs } from './timing.ts';
-
-/**
- * Whether a Lease is the heartbeat of a node or an API server.
- * SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/
- */
-export function isSystemLease({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
-  return (
-    namespace === nodeLeaseNamespace || (namespace === 'kube-system' && /^(kube-)?apiserver-/.test(name))
-  );
-}
-
-/**
- * Whether a lock may belong to an election that the diagnosis covers. That includes the control plane's locks, whose writes lockwarden does
- * not check by default, but not lockwarden's own, which it reports separately.
- */
-export function mayBeElectionLock(lock: LockRef, ownNamespace: string): boolean {
-  if (isSystemLease(lock)) return false;
-  return isExcludedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
-}
 
 /** Adds the holder's acquisition, and a loss if the lock is free or has expired at `nowMs`. */
 export function addLockEvidence(

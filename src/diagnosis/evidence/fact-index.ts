@@ -1,6 +1,7 @@
 import { mergePeriods } from '../../features/summary/coverage.ts';
-import type { DiagnosisFact, DiagnosisFactOfKind } from './evidence.ts';
-import { TimeSortedList } from './timing.ts';
+import type { DiagnosisFactOfKind } from './evidence.ts';
+import { TimeSortedList } from '../../runtime/time-sorted-list.ts';
+import type { DiagnosisFact } from '../../symptoms/loss.ts';
 
 /** Finds the facts of one kind, in the order of time: all of them, or those about one lock, pod or workload. */
 export type FactIndex = <Kind extends DiagnosisFact['kind']>(

@@ -3,7 +3,8 @@ import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import { reasonsWith } from '../../core/reasons.ts';
 import { printable } from '../../text/print/text.ts';
 import { unansweredTheftPattern } from '../../webhook/registration/webhook-configuration.ts';
-import { evidenceLengthMax, type DiagnosisFactOfKind } from './evidence.ts';
+import type { DiagnosisFactOfKind } from './evidence.ts';
+import { evidenceLengthMax } from '../../symptoms/loss.ts';
 
 /**
  * Why a request for a lock failed. The less obvious kinds:

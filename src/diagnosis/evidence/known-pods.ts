@@ -6,15 +6,11 @@ import { parseLockRef } from '../../core/lock.ts';
 import { guessPodNames } from '../../core/holder/holder-pod.ts';
 import { workloadOf, containsPodName } from '../../core/holder/pod-names.ts';
 import { addOnNamespace, isAddOnLock } from '../../policy/add-ons.ts';
-import {
-  isCandidateFact,
-  type DiagnosisEvidence,
-  type DiagnosisFactOfKind,
-  type LockLoss,
-  type HolderPodFinder,
-} from './evidence.ts';
+import { isCandidateFact, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
 import { isLockNameIncomplete, nameOf } from './lock-names.ts';
 import { guessHolderPod } from './pod-facts.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
+import type { HolderPodFinder } from '../../core/locks/durationless-holders.ts';
 
 /** A loss, an acquisition or a fact, as far as it names a pod. */
 type Mention = Pick<LockLoss, 'lock' | 'pod' | 'atMs'> &

@@ -1,10 +1,12 @@
 /** Merges what several sources say about the same loss, and infers the losses that show only in a new holder's acquisition. Pure. */
 import { spanningPeriodOf } from '../../features/summary/coverage.ts';
 import { differInDeployment } from './workloads.ts';
-import { newLoss, type LockAcquisition, type DiagnosisEvidence, type LockLoss } from './evidence.ts';
+import { newLoss, type LockAcquisition, type DiagnosisEvidence } from './evidence.ts';
 import { KnownPods } from './known-pods.ts';
 import { isLockNameIncomplete } from './lock-names.ts';
-import { TimeSortedList, usualLeaseMs } from './timing.ts';
+import { usualLeaseMs } from './timing.ts';
+import { TimeSortedList } from '../../runtime/time-sorted-list.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 /**
  * LIMIT: times this close are the same event. Sources date a write by managedFields, which have whole seconds, by its arrival, or by the

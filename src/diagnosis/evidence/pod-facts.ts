@@ -5,17 +5,15 @@ import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { printable } from '../../text/print/text.ts';
-import { evidenceLengthMax, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';
+import type { DiagnosisFactOfKind } from './evidence.ts';
+import { evidenceLengthMax, type DiagnosisFact } from '../../symptoms/loss.ts';
+import { namespacedPodName } from '../../kube-client/pod-workloads.ts';
 
 /**
  * A pod's default grace period.
  * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination
  */
 export const defaultGraceMs = 30_000;
-
-export function namespacedPodName({ metadata }: Pod): string {
-  return `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`;
-}
 
 /** The container ends, the deletion and the running time that the Pod showed at `seenMs`. */
 export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly DiagnosisFact[] {

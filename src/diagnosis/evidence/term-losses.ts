@@ -9,7 +9,8 @@ import {
   steadyRenewalIntervalMs,
   type LeadershipTerm,
 } from '../../history/term.ts';
-import { newLoss, evidenceLengthMax, type LockLoss } from './evidence.ts';
+import { newLoss } from './evidence.ts';
+import { evidenceLengthMax, type LockLoss } from '../../symptoms/loss.ts';
 
 /** The loss that a change of terms means; null if no leader was lost. A shared identity is recorded only once, when it first shows. */
 export function lossFromChange(lock: string, { how, from, to, atMs }: TermChange): LockLoss | null {

@@ -1,23 +1,14 @@
 /** Matches locks to workloads by the pod names of their holders. A workload's key is `KIND/NAMESPACE/NAME`. Pure. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
-import { workloadOf, type Workload } from '../../core/holder/pod-names.ts';
+import { differInReplicaSet } from '../../core/holder/pod-names.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
-import type { DiagnosisFactOfKind, LockLoss } from './evidence.ts';
+import type { DiagnosisFactOfKind } from './evidence.ts';
 import { roundingMs } from './timing.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
+import { guessWorkloadKey } from '../../kube-client/pod-workloads.ts';
 
 /** LIMIT: a new lock replaces a workload's old one if it appears within ten minutes, after which Kubernetes calls a rollout failed. */
 const rolloutMs = 600_000;
-
-export function workloadKey(namespace: string, { kind, name }: Workload): string {
-  return `${kind}/${namespace}/${name}`;
-}
-
-/** Guesses the key of a pod's workload from the pod's `NAMESPACE/NAME`. Null if the name suggests no workload. */
-export function guessWorkloadKey(pod: string | null): string | null {
-  const [namespace = '', name = ''] = pod?.split('/') ?? [];
-  const workload = workloadOf(name);
-  return workload && workloadKey(namespace, workload);
-}
 
 /**
  * Whether the names of two pods show that they belong to different Deployments. Pod names of other forms prove nothing, because the static
@@ -28,17 +19,6 @@ export function differInDeployment(a: string | null, b: string | null): boolean 
   // A log or an identity may not tell a pod's namespace, so only the names are compared.
   const [ofA, ofB] = keys.map((key) => key?.split('/')[2]);
   return keys.every((key) => key?.startsWith('Deployment/') === true) && ofA !== ofB;
-}
-
-/**
- * Whether `a` is a Deployment's pod, and `b` is not of the same ReplicaSet. Only a Deployment's pods have a revision hash in their names.
- */
-export function differInReplicaSet(a: string, b: string): boolean {
-  const [ofA = '', ofB = ''] = [a, b].map((pod) => pod.slice(pod.indexOf('/') + 1));
-  const randomLength = 5;
-  return (
-    workloadOf(ofA)?.kind === 'Deployment' && ofA.slice(0, -randomLength) !== ofB.slice(0, -randomLength)
-  );
 }
 
 /** The fact that `pod`'s workload holds an unexpired lock; empty if the name suggests no workload. */

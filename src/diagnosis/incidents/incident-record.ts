@@ -1,30 +1,17 @@
 /**
- * Builds and parses the log line and the Event with which a replica reports a loss. Both carry the raw evidence as JSON, so that the CLI
+ * Builds the log line and the Event with which a replica reports a loss. Both carry the raw evidence as JSON, so that the CLI
  * can combine it with its own.
  */
-import * as z from 'zod';
 import { truncateEventNote, type EventContent } from '../../kube-client/event.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
-import {
-  diagnosisFactSchema,
-  lockLossSchema,
-  type DiagnosisEvidence,
-  type DiagnosisFact,
-  type LockLoss,
-} from '../evidence/evidence.ts';
+import type { DiagnosisEvidence } from '../evidence/evidence.ts';
 import { isOnlyAbandoned, describeLeaderlessTime, type LockLossIncident } from './incident.ts';
 import { slowFailoverWarning } from '../remedies/durations.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
+import type { LossWithFacts } from '../../symptoms/loss-record.ts';
 
-export const leaderLostLogMessage = 'lock lost its leader';
-/** The message for a lock that has been taken again. It is logged only if the replica has reported the lock as having no leader. */
-export const leaderRegainedLogMessage = 'lock has a leader again';
 export const incidentAnnotation = 'lockwarden.dev/incident';
-
-export interface LossWithFacts {
-  readonly loss: LockLoss;
-  readonly facts: readonly DiagnosisFact[];
-}
 
 /** Builds the fields of the log line about a loss, except `time`. They are not nested, so that log stores can index them. */
 export function leaderLostLogFields(incident: LockLossIncident, observed: LossWithFacts): object {
@@ -76,18 +63,6 @@ export function incidentEvent(
     id,
     annotations: { [incidentAnnotation]: JSON.stringify(observed) },
   };
-}
-
-// Facts that cannot be parsed are skipped, because a later version may log new kinds.
-const observedSchema = z.object({
-  loss: lockLossSchema,
-  facts: z.array(diagnosisFactSchema.nullable().catch(null)),
-});
-
-/** Parses the `observed` field of a log line, or an Event's annotation. Null if it is not valid. */
-export function parseLossWithFacts(value: unknown): LossWithFacts | null {
-  const { data } = observedSchema.safeParse(value);
-  return data === undefined ? null : { loss: data.loss, facts: data.facts.filter((each) => each !== null) };
 }
 
 /** Adds a replica's report to the evidence. Its `holds` facts get the time of the report, because they may be outdated. */

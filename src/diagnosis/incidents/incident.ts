@@ -7,10 +7,7 @@ import { causesOfLockLoss, rootCauseOf } from '../causes/classify.ts';
 import {
   gaveUpAfterTakeover,
   type DiagnosisEvidence,
-  type DiagnosisFact,
   type DiagnosisFactOfKind,
-  type LockLoss,
-  type LockLossCause,
 } from '../evidence/evidence.ts';
 import { describeAdmitter } from '../evidence/failure.ts';
 import { indexFacts } from '../evidence/fact-index.ts';
@@ -25,8 +22,10 @@ import { withLocksCompleted } from '../evidence/lock-names.ts';
 import { mergeLosses } from '../evidence/merge.ts';
 import { remedyFor, type RemedyLookups, type LockLossRemedy } from '../remedies/remedy.ts';
 import { describeLossEvidence, formatDiagnosisDuration } from '../causes/sentences.ts';
-import { isUndated, roundingMs, TimeSortedList } from '../evidence/timing.ts';
+import { isUndated, roundingMs } from '../evidence/timing.ts';
 import { withLaterRejections } from '../causes/vacancy.ts';
+import { TimeSortedList } from '../../runtime/time-sorted-list.ts';
+import type { DiagnosisFact, LockLoss, LockLossCause } from '../../symptoms/loss.ts';
 
 /** An element of `incidents` in the JSON output of `diagnose`. Times are RFC 3339; unknown values are null. */
 export interface LockLossIncident {

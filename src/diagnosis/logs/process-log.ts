@@ -3,19 +3,14 @@ import { hostInIdentity } from '../../core/holder/pod-names.ts';
 import { looksLikePodName } from '../evidence/known-pods.ts';
 import { printable } from '../../text/print/text.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
-import { isSystemLease } from '../evidence/elections.ts';
-import {
-  truncatedIdentity,
-  newLoss,
-  evidenceLengthMax,
-  type DiagnosisEvidence,
-  type LockLoss,
-} from '../evidence/evidence.ts';
+import { truncatedIdentity, newLoss, type DiagnosisEvidence } from '../evidence/evidence.ts';
 import { isPermanentError } from '../evidence/failure.ts';
 import { formatPartialLockName, unknownLockName, type PartialLockName } from '../evidence/lock-names.ts';
 import { isUndated, usualDeadlineMs, usualLeaseMs } from '../evidence/timing.ts';
 import type { Remark } from './remarks.ts';
 import { libraryWordings } from './wordings.ts';
+import { isSystemLease } from '../../policy/election-locks.ts';
+import { evidenceLengthMax, type LockLoss } from '../../symptoms/loss.ts';
 
 export interface DatedRemark extends Remark {
   readonly atMs: number;

@@ -7,7 +7,7 @@ import { containsPodName } from '../../core/holder/pod-names.ts';
 import { inlineStep, shellStep } from '../../text/print/advice.ts';
 import { capitalised, joinWords } from '../../text/print/words.ts';
 import { mayHaveReleased, type Circumstances } from '../causes/circumstances.ts';
-import { gaveUpAfterTakeover, type LockLossCause, type LockLoss } from '../evidence/evidence.ts';
+import { gaveUpAfterTakeover } from '../evidence/evidence.ts';
 import {
   isUnanswered,
   errorBehindTimeouts,
@@ -24,6 +24,7 @@ import {
 } from '../evidence/failure.ts';
 import { isLockNameIncomplete, describePartlyNamedLock } from '../evidence/lock-names.ts';
 import { slowReadMs } from '../evidence/meanwhile.ts';
+import type { LockLossCause, LockLoss } from '../../symptoms/loss.ts';
 
 /**
  * A sentence to add for a Lease of Apache Camel; empty for other locks. It is recognised by its default name, because the evidence has no

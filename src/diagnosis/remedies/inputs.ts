@@ -7,8 +7,7 @@ import type { PodProcessStatus } from '../../core/holder/process.ts';
 import { openShiftNamespacePrefix } from '../../policy/built-in.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { Circumstances } from '../causes/circumstances.ts';
-import type { LockLoss } from '../evidence/evidence.ts';
-import { parseOptionalTimestampMs, namespacedPodName } from '../evidence/pod-facts.ts';
+import { parseOptionalTimestampMs } from '../evidence/pod-facts.ts';
 import { deployedCandidateOf, type PodWithWorkload, type DeployedCandidate } from './deployed.ts';
 import type { ElectionDurations } from './durations.ts';
 import { identifyKnownProgram, type ProgramProfile } from './programs.ts';
@@ -18,6 +17,8 @@ import {
   configuredDurations,
   type DurationSettings,
 } from './settings.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
+import { namespacedPodName } from '../../kube-client/pod-workloads.ts';
 
 /** What decides whether lockwarden can release a dead holder's lock early, in one namespace. */
 export interface ReleaseSetup {

@@ -5,7 +5,6 @@
 import { slowRenewalsAdvice } from '../warnings/slow-renewals.ts';
 import { formatSeconds } from '../../core/message.ts';
 import { mayHaveReleased, type Circumstances } from '../causes/circumstances.ts';
-import type { LockLossCause } from '../evidence/evidence.ts';
 import { isUnanswered, clearestFailure } from '../causes/failed-requests.ts';
 import { isTransientFailure } from '../evidence/failure.ts';
 import { wasKilledBySignal } from '../evidence/pod-facts.ts';
@@ -33,6 +32,7 @@ import {
 import { hardCodedStep, setDurationsStep, whereToSetStep } from './setting-steps.ts';
 import { joinSentences, buildRemedyStep, type RemedyStep } from './step.ts';
 import { gatherRemedyInputs, type RemedyLookups, type RemedyInputs } from './inputs.ts';
+import type { LockLossCause } from '../../symptoms/loss.ts';
 
 export type { RemedyLookups } from './inputs.ts';
 

@@ -2,12 +2,13 @@
 import { formatSeconds } from '../../core/message.ts';
 import { containsNodeName, containsPodName, hostInIdentity } from '../../core/holder/pod-names.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
-import { gaveUpAfterTakeover, type LockLossCause } from '../evidence/evidence.ts';
+import { gaveUpAfterTakeover } from '../evidence/evidence.ts';
 import { usualDeadlineMs } from '../evidence/timing.ts';
 import { hasOwnerOfKind, isStaticPod } from './deployed.ts';
 import { sufficientRenewDeadlineMs, type ElectionDurations, type FaultDuration } from './durations.ts';
 import { joinSentences } from './step.ts';
 import type { RemedyInputs } from './inputs.ts';
+import type { LockLossCause } from '../../symptoms/loss.ts';
 
 const leave = 'Leave the durations as they are.';
 /**

@@ -14,7 +14,7 @@ import { parseLockRef, describeLock, type LockWrite } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { renewalPairOf, isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';
 import { replacesLock } from '../candidates/demand.ts';
-import { guessWorkloadKey, holdsFactFromState } from '../evidence/workloads.ts';
+import { holdsFactFromState } from '../evidence/workloads.ts';
 import {
   causesOfLockLoss,
   leaderlessMaxMs,
@@ -23,10 +23,8 @@ import {
   takeoverDueMs,
 } from '../causes/classify.ts';
 import type { ApiServerAvailability } from '../evidence/availability.ts';
-import type { DiagnosisFact, LockLoss } from '../evidence/evidence.ts';
 import {
   foreignReleaserOf,
-  loggedLockName,
   failuresFromRejection,
   type LoggedViolatingWrite,
 } from '../evidence/checked-writes.ts';
@@ -44,6 +42,9 @@ import type { TrackedLockChange, LockLossInvestigation, TrackedLock, LockTrouble
 import { LossLookups } from './lookups.ts';
 import type { LockLossReporter } from './reporter.ts';
 import { peerLookupsMax, LatencySampler, type PeerCounts } from './latency-sampler.ts';
+import type { DiagnosisFact, LockLoss } from '../../symptoms/loss.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
+import { guessWorkloadKey } from '../../kube-client/pod-workloads.ts';
 
 interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'ownNamespace'> {
   readonly renewals: RenewalTracker;

@@ -3,11 +3,12 @@
  * holder timed out.
  */
 import type { ApiServerAvailability } from '../evidence/availability.ts';
-import type { DiagnosisFactOfKind, LockLoss } from '../evidence/evidence.ts';
+import type { DiagnosisFactOfKind } from '../evidence/evidence.ts';
 import { meanwhileFact, type LatencySample } from '../evidence/meanwhile.ts';
 import { usualLeaseMs } from '../evidence/timing.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import type { LossLookups } from './lookups.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 export type PeerCounts = Pick<LatencySample, 'onTime' | 'late' | 'latePods'>;
 

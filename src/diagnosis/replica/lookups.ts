@@ -2,10 +2,8 @@
 import { isOutcomeUnknown, KubeError, nullIfObjectNotFound } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { LockRef, LockState } from '../../core/lock.ts';
-import { listedPodOf } from '../candidates/candidates.ts';
 import { candidatesFact, isHeir } from '../candidates/heirs.ts';
-import type { DiagnosisFact, LockLoss } from '../evidence/evidence.ts';
-import { factsFromNodeLease, lifecycleFactsOfPod, namespacedPodName } from '../evidence/pod-facts.ts';
+import { factsFromNodeLease, lifecycleFactsOfPod } from '../evidence/pod-facts.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { lockResources } from '../../kube-client/lock-resources.ts';
@@ -15,6 +13,8 @@ import { watchPod, watchRunningPods, type PodWatch } from '../../kube-client/pod
 import { getOrThrow } from '../../kube-client/requests.ts';
 import { leases, pods } from '../../kube-client/resources.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
+import type { DiagnosisFact, LockLoss } from '../../symptoms/loss.ts';
+import { listedPodOf, namespacedPodName } from '../../kube-client/pod-workloads.ts';
 
 type Options = PickDependencies<'client' | 'nowMs' | 'sleep'>;
 

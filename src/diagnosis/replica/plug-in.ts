@@ -11,8 +11,8 @@ import { LockStatistics } from './warnings/lock-statistics.ts';
 import { NearMissReporter } from './warnings/near-misses.ts';
 import { SharedIdentityReporter } from './warnings/shared-identities.ts';
 import { RivalWorkloadReporter } from './warnings/two-workloads.ts';
-import type { LockLoss } from '../evidence/evidence.ts';
 import type { TrackedLock } from './tracked-lock.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 /** Adds the diagnosis to a replica: the investigation of lost locks, the warnings about unhealthy ones, and their metrics. */
 export function addDiagnosis(replica: Replica, bypasses: BypassMonitor, summary: SummaryWriter): void {

@@ -10,7 +10,6 @@ import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
 import { type ObservedStoredLock } from '../../core/memory/stored.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';
 import { ApiServerAvailability } from '../evidence/availability.ts';
-import { mayBeElectionLock } from '../evidence/elections.ts';
 import { lossFromChange } from '../evidence/term-losses.ts';
 import { watchedWriteOf } from '../../history/watched-write.ts';
 import type { LockWriteEvent } from '../../history/event.ts';
@@ -19,6 +18,7 @@ import type { LeadershipTerm } from '../../history/term.ts';
 import type { LockMemories } from '../../webhook/judge/lock-memories.ts';
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
 import { TrackedLock, trackedLockOf, type ForeignEnd, type TrackedLockChange } from './tracked-lock.ts';
+import { mayBeElectionLock } from '../../policy/election-locks.ts';
 
 export interface RenewalTrackerOptions {
   readonly memories: Pick<LockMemories, 'entries' | 'entryOf' | 'holderPod'>;

@@ -2,15 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Counter } from '@prometheus-io/client';
 import type { LockRef } from '../../core/lock.ts';
-import { lockLossCauses, type LockLoss } from '../evidence/evidence.ts';
-import {
-  incidentEvent,
-  leaderLostLogFields,
-  leaderLostLogMessage,
-  leaderRegainedLogFields,
-  leaderRegainedLogMessage,
-  type LossWithFacts,
-} from '../incidents/incident-record.ts';
+import { incidentEvent, leaderLostLogFields, leaderRegainedLogFields } from '../incidents/incident-record.ts';
 import { incidentsOf } from '../incidents/incident.ts';
 import { circumstancesOf } from '../causes/circumstances.ts';
 import { indexFacts } from '../evidence/fact-index.ts';
@@ -18,6 +10,12 @@ import { KnownPods } from '../evidence/known-pods.ts';
 import { KeyedBuckets, TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../webhook/replica/context.ts';
 import { initAtZero } from '../../webhook/metrics/registry.ts';
+import { lockLossCauses, type LockLoss } from '../../symptoms/loss.ts';
+import {
+  leaderLostLogMessage,
+  leaderRegainedLogMessage,
+  type LossWithFacts,
+} from '../../symptoms/loss-record.ts';
 
 /** LIMIT: a lock that loses its leader more often than once a minute is unhealthy, and a few log lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };

@@ -2,12 +2,12 @@
 import type { LockRef } from '../../core/lock.ts';
 import type { ResourceVersion } from '../../core/memory/resource-version.ts';
 import type { ObservedStoredLock } from '../../core/memory/stored.ts';
-import type { DiagnosisFact, LockLoss } from '../evidence/evidence.ts';
 import { emptyHistory, type TermHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
 import type { LockEntry } from '../../webhook/judge/lock-table.ts';
-import type { RenewalGap } from '../warnings/near-miss.ts';
-import type { SharedIdentityDetector } from '../warnings/shared-identity.ts';
+import type { RenewalGap } from '../../symptoms/near-miss.ts';
+import type { SharedIdentityDetector } from '../../symptoms/shared-identity.ts';
+import type { DiagnosisFact, LockLoss } from '../../symptoms/loss.ts';
 
 export class TrackedLock {
   /** From the watch. Empty if the diagnosis does not cover the lock. */

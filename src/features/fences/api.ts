@@ -13,6 +13,7 @@ import {
 } from '../../policy/api.ts';
 import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 import { objectNameLengthMax } from '../../core/names/object-name.ts';
+import { lockFenceNames } from '../../webhook/registration/fence-names.ts';
 
 /** LIMIT: with selectors, each entry of `writes` needs its own binding. */
 export const fenceItemsMax = 32;
@@ -79,8 +80,7 @@ const lastValid = z
 export type FenceEntry = z.infer<typeof entry>;
 
 export const lockFenceKind = {
-  kind: 'LockFence',
-  plural: 'lockfences',
+  ...lockFenceNames,
   shortName: 'fence',
   scope: 'Namespaced',
   description:
@@ -96,7 +96,7 @@ export type LockFenceObject = CustomResourceObject<FenceStatus>;
 
 export const lockFenceResource: CustomResourceEndpoint<FenceStatus> = {
   apiVersion,
-  plural: lockFenceKind.plural,
+  plural: lockFenceNames.plural,
 };
 
 /** A parsed, valid fence. */
@@ -107,8 +107,4 @@ export interface LockFence extends z.infer<typeof spec> {
 
 export function fenceWorkloadOf({ candidates }: LockFence): string {
   return candidates.workload ?? candidates.serviceAccount;
-}
-
-export function describeFence({ namespace, name: own }: Pick<LockFence, 'namespace' | 'name'>): string {
-  return `lockfence/${namespace}/${own}`;
 }

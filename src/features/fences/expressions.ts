@@ -20,6 +20,7 @@ import {
   printableNameCel,
 } from '../../webhook/registration/lease-cel.ts';
 import { holderIdentityPattern, podNameLengthMax, podNamePattern } from './pods.ts';
+import { fenceRejectionSuffix } from '../../webhook/registration/fence-names.ts';
 
 /** A list with the pod that the writer's token is bound to; empty if there is none. */
 const writerPods = "request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([])";
@@ -44,9 +45,6 @@ export function isStandbyWriteCel(namespace: string, serviceAccount: string, wor
     `${writerPods}.exists(p, [${paramLeaseCel.holder}].exists(h, ${isRejected}))`,
   );
 }
-
-/** Ends every rejection message, so that a fence's rejections can be recognised. */
-export const fenceRejectionSuffix = '[lockwarden F1 NotTheHolder]';
 
 const stampsOf = (entries: string): string =>
   `${entries}.filter(m, ${hasEntryTimeCel('m')}).map(m, timestamp(m.time))`;

@@ -9,12 +9,13 @@ import { duplicateRemark, locateRemarks, type LintFinding, type LintRemark } fro
 import { jsonValueAt, textAt } from '../../core/locks/json.ts';
 import { formatFieldPath } from '../../policy/policy.ts';
 import { lintApiGroups } from './api-groups.ts';
-import { describeFence, fenceWorkloadOf, type LockFence } from './api.ts';
+import { fenceWorkloadOf, type LockFence } from './api.ts';
 import { findFenceGaps } from './gaps.ts';
 import { bindingsPerWriteMax, FenceQuota, quotaExemptionLabel } from './limits.ts';
 import { fencesConflict, fencesOverlap } from './overlaps.ts';
 import { fencesAmong, type FenceInFile } from './parse.ts';
 import { builtInResources } from './resources.ts';
+import { describeFence } from '../../webhook/registration/fence-names.ts';
 
 interface FenceLintResult {
   readonly fences: number;

@@ -18,8 +18,13 @@ import {
 import { celString } from '../../webhook/registration/cel.ts';
 import { isSuspendedCel, withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import type { Enforcement } from '../../core/reasons.ts';
-import { describeFence, fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
+import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
 import { isStandbyWriteCel, fenceVariables } from './expressions.ts';
+import {
+  describeFence,
+  fencePolicyNamePrefix,
+  fenceConditionName,
+} from '../../webhook/registration/fence-names.ts';
 
 const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Deny: ['Deny', 'Audit'],
@@ -27,25 +32,12 @@ const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Audit: ['Audit'],
 };
 
-export const fencePolicyNamePrefix = 'lockwarden-fence-';
-
 /**
  * The name of a fence's admission policy. Fence names have no dots, so the `.N` suffix of further bindings cannot collide with another
  * fence's name.
  */
 export function fencePolicyName({ namespace, name }: Pick<LockFence, 'namespace' | 'name'>): string {
   return `${fencePolicyNamePrefix}${namespace}.${name}`;
-}
-
-const conditionName = 'another-pod-holds-the-lock';
-
-/**
- * Whether an admission policy is a fence's. It goes by the name or the match condition, because a deployment tool may have replaced the
- * labels.
- */
-export function isFencePolicy(policy: AdmissionPolicy): boolean {
-  if ((policy.metadata?.name ?? '').includes(fencePolicyNamePrefix)) return true;
-  return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
 }
 
 /**
@@ -79,7 +71,7 @@ function policyOf(fence: LockFence, expiredRenewal: string | undefined): Admissi
   return admissionPolicy(metadata, {
     paramKind: leaseParamKind,
     matchConstraints: { ...resourcesOf(fence.writes), excludeResourceRules: neverProtected },
-    matchConditions: [{ name: conditionName, expression }],
+    matchConditions: [{ name: fenceConditionName, expression }],
     variables: fenceVariables(expiredRenewal),
     validations: [validation],
   });

@@ -2,15 +2,13 @@
 import type { Enforcement } from '../../core/reasons.ts';
 import { describeFenceGap, findFenceGaps, type StoredFence, type FenceFacts } from './gaps.ts';
 import { quotaExemptionLabel } from './limits.ts';
+import { uninstalledReason } from '../../policy/api.ts';
 
 export interface ReadyCondition {
   readonly status: 'True' | 'False';
   readonly reason: string;
   readonly message: string;
 }
-
-/** The reason of `Ready` that `lockwarden uninstall` leaves on fences and policies. */
-export const uninstalledReason = 'Uninstalled';
 
 /** The reasons of `Ready` which mean that no admission policy was written for the current spec. */
 export const unwrittenReasons: readonly string[] = [

@@ -1,10 +1,10 @@
 /** Selects the audit events that each command needs. Most lines are discarded without parsing their JSON. */
 import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import { workloadKindOfResource } from '../../kube-client/workload-resources.ts';
-import { mayBeLeaderWork } from './work/overlaps.ts';
 import { isWriteVerb, targetKindOf } from './audit-event.ts';
 import type { AuditRequestFields } from './audit-line.ts';
 import type { AuditRequest } from './audit-check.ts';
+import { mayBeLeaderWork } from './work/role.ts';
 
 export interface AuditEventFilter {
   /**

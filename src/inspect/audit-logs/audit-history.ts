@@ -6,7 +6,6 @@ import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey, podUidKey } from '../../core/locks/write.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
-import { isSystemLease } from '../../diagnosis/evidence/elections.ts';
 import {
   classifyManager,
   type AuditedClient,
@@ -19,6 +18,7 @@ import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { auditedWritesOf, type AuditedWrite } from './audit-event.ts';
 import { stateAfterWrite, type KnownLockState } from '../locks/seen-write.ts';
+import { isSystemLease } from '../../policy/election-locks.ts';
 
 export interface FollowedLock {
   readonly lock: LockRef;

@@ -6,8 +6,6 @@ import { describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey } from '../../core/locks/write.ts';
-import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
-import { isSystemLease } from '../../diagnosis/evidence/elections.ts';
 import {
   podTermOf,
   electionRoleAt,
@@ -20,6 +18,8 @@ import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { isDryRun, isWriteVerb, auditedKindOf } from './audit-event.ts';
 import { auditedClientOf, AuditHistories } from './audit-history.ts';
+import { isSystemLease } from '../../policy/election-locks.ts';
+import { fenceRejectionSuffix } from '../../webhook/registration/fence-names.ts';
 
 /** LIMIT: the log time for which a request is held back. The slowest common leaders renew twice in it, which shows who held the lock. */
 const lookAheadMs = 60_000;

@@ -1,5 +1,4 @@
 /** Extracts audit events and their writes to locks from the lines of an audit log, and counts unusable input. It never throws. */
-import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
 import { isObject } from '../../core/locks/json.ts';
 import type { LogPiece } from '../../text/input/log-pieces.ts';
 import { findJsonRecords } from '../../text/input/log-records.ts';
@@ -12,6 +11,7 @@ import { scanAuditLine } from './audit-line.ts';
 import { UnparsedAuditLine, type AuditEntry } from './audit-order.ts';
 import { repairedAuditEvent, repairAuditRequest } from './audit-repair.ts';
 import { checkAuditEvent, checkAuditRequest, type AuditEvent, type RawAuditEvent } from './audit-check.ts';
+import { fenceRejectionSuffix } from '../../webhook/registration/fence-names.ts';
 
 /**
  * Where the API server records a failed ValidatingAdmissionPolicy, such as a fence.

@@ -15,14 +15,11 @@ import { hasTermExpired, lateRenewalThresholdMs, type LeadershipTerm } from '../
 import { setInLruMap } from '../../runtime/lru.ts';
 import { holdsFact } from '../../diagnosis/evidence/workloads.ts';
 import { ApiServerAvailability } from '../../diagnosis/evidence/availability.ts';
-import { mayBeElectionLock } from '../../diagnosis/evidence/elections.ts';
 import {
   newLoss,
   emptyEvidence,
   type DiagnosisEvidence,
-  type DiagnosisFact,
   type DiagnosisFactOfKind,
-  type LockLoss,
 } from '../../diagnosis/evidence/evidence.ts';
 import {
   classifyRequestError,
@@ -40,6 +37,8 @@ import {
 } from '../../diagnosis/evidence/term-losses.ts';
 import { usualDeadlineMs, usualLeaseMs } from '../../diagnosis/evidence/timing.ts';
 import { locksMax, type FollowedLock } from './audit-history.ts';
+import { mayBeElectionLock } from '../../policy/election-locks.ts';
+import type { DiagnosisFact, LockLoss } from '../../symptoms/loss.ts';
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 

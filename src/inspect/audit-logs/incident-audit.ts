@@ -5,13 +5,13 @@
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { workloadKey } from '../../diagnosis/evidence/workloads.ts';
 import { workloadKindOfResource } from '../../kube-client/workload-resources.ts';
 import { AuditEvidenceCollector, type AuditedTiming } from './audited-locks.ts';
 import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { auditedKindOf, auditedWritesOf, isDryRun } from './audit-event.ts';
 import { auditedClientOf, AuditHistories, locksMax, stageLatencyMs } from './audit-history.ts';
+import { workloadKey } from '../../kube-client/pod-workloads.ts';
 
 export class IncidentAudit {
   readonly locks: AuditEvidenceCollector;

@@ -10,14 +10,11 @@ import {
 } from '../../features/lockouts/lockout.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
-import {
-  evidenceLengthMax,
-  type DiagnosisEvidence,
-  type ObservedLockout,
-} from '../../diagnosis/evidence/evidence.ts';
+import type { DiagnosisEvidence, ObservedLockout } from '../../diagnosis/evidence/evidence.ts';
 import { admitterNamedIn } from '../../diagnosis/evidence/failure.ts';
 import type { LockLossIncident, OtherFailures } from '../../diagnosis/incidents/incident.ts';
 import { mayBeSameLock } from '../../diagnosis/evidence/lock-names.ts';
+import { evidenceLengthMax } from '../../symptoms/loss.ts';
 
 export function toObservedLockout(lockout: Lockout, endedAtMs: number | null): ObservedLockout {
   const { lock, reason, requester, refusedAtMs, sinceMs = refusedAtMs, isReleasable = false } = lockout;

@@ -1,11 +1,11 @@
 /** Builds a lock's *findings*: the problems that commands such as `locks` and `preflight` report, each with its advice. Pure. */
-import { mayBeElectionLock } from '../../diagnosis/evidence/elections.ts';
-import { twoWorkloadsAdvice } from '../../diagnosis/candidates/rivals.ts';
-import { nearMissAdvice } from '../../diagnosis/warnings/near-miss.ts';
-import { sharedIdentityRemedy } from '../../diagnosis/warnings/shared-identity.ts';
+import { nearMissAdvice } from '../../symptoms/near-miss.ts';
+import { sharedIdentityRemedy } from '../../symptoms/shared-identity.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { findingCodes, type FindingCode, type LockFinding } from './finding-codes.ts';
 import type { LockHistory } from './lock-history.ts';
+import { mayBeElectionLock } from '../../policy/election-locks.ts';
+import { twoWorkloadsAdvice } from '../../symptoms/holder-changes.ts';
 
 const remedies = (): Readonly<Partial<Record<FindingCode, string>>> => ({
   'no-candidate':

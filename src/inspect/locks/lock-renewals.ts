@@ -12,12 +12,8 @@ import {
   tookMostOfLease,
   usualGapSamplesMin,
   type RenewalGap,
-} from '../../diagnosis/warnings/near-miss.ts';
-import {
-  SharedIdentityDetector,
-  provenSharing,
-  sharingAgeMaxMs,
-} from '../../diagnosis/warnings/shared-identity.ts';
+} from '../../symptoms/near-miss.ts';
+import { SharedIdentityDetector, provenSharing, sharingAgeMaxMs } from '../../symptoms/shared-identity.ts';
 import type { LockFinding } from './finding-codes.ts';
 
 /** LIMIT: a near miss is reported for as long as Kubernetes keeps the Event about it. */

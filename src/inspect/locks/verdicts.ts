@@ -3,7 +3,7 @@ import type { SpecClauseId } from '../../core/clauses.ts';
 import type { Decision } from '../../core/decision.ts';
 import { isTimed } from '../../core/time/expiry.ts';
 import { enforcementSeverity, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
-import { isSecondPodViolation } from '../../diagnosis/warnings/shared-identity.ts';
+import { isSecondPodViolation } from '../../symptoms/shared-identity.ts';
 
 export interface RuleViolations {
   readonly enforcement: Enforcement;

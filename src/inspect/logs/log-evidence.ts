@@ -1,9 +1,5 @@
 /** Reads one log as evidence for `diagnose`: lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
-import {
-  addChangeEvidence,
-  addViolationEvidence,
-  loggedLockName,
-} from '../../diagnosis/evidence/checked-writes.ts';
+import { addChangeEvidence, addViolationEvidence } from '../../diagnosis/evidence/checked-writes.ts';
 import { emptyEvidence, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { addLossEvidence } from '../../diagnosis/incidents/incident-record.ts';
 import {
@@ -24,6 +20,7 @@ import {
 } from './entry.ts';
 import { outcomesOf } from './outcomes.ts';
 import { momentsOf, parseSavedReport } from './saved-report.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
 
 /** A log as the JSON output of `diagnose` lists it. */
 export interface LogLineCounts {

@@ -2,11 +2,11 @@
  * Works out which logged writes to one lock were stored. The log has those that lockwarden allowed, but such a write may then lose a race,
  * or be rejected by another webhook. Only later requests, and the losses that the replicas' watches have shown, tell. Pure.
  */
-import type { LockLoss } from '../../diagnosis/evidence/evidence.ts';
-import { TimeSortedList } from '../../diagnosis/evidence/timing.ts';
 import { severalIdentities } from '../../webhook/log/identities.ts';
 import type { LockLogEntry } from './entry.ts';
 import { isReplayed } from './rejections.ts';
+import { TimeSortedList } from '../../runtime/time-sorted-list.ts';
+import type { LockLoss } from '../../symptoms/loss.ts';
 
 export interface LoggedWrite {
   readonly atMs: number;

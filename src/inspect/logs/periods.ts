@@ -2,8 +2,8 @@
 import { mergePeriods, type CoverageGap as Gap, type TimePeriod } from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { LogLevel } from '../../webhook/log/log-level.ts';
-import { replayReplicaName } from '../past-writes/past-records.ts';
 import type { SignOfLife } from './entry.ts';
+import { replayReplicaName } from '../../webhook/log/record.ts';
 
 /** LIMIT: enough for a restart every five minutes for a month. Later runs count as not covered. */
 export const runsMax = 10_000;

@@ -1,9 +1,8 @@
 /** Merges a logged rejection with the later lines that count its repeats, and words it for display. */
 import { asStringList } from '../../core/locks/json.ts';
-import { mergeRecords } from '../../webhook/log/record.ts';
-import { isSecondPodViolation } from '../../diagnosis/warnings/shared-identity.ts';
+import { mergeRecords, replayReplicaName } from '../../webhook/log/record.ts';
+import { isSecondPodViolation } from '../../symptoms/shared-identity.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { replayReplicaName } from '../past-writes/past-records.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from './entry.ts';
 
 type Violation = LoggedViolation['record'];

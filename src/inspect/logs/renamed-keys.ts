@@ -1,7 +1,6 @@
 /** Restores the keys `msg` and `time` in lockwarden's log lines, if a collector has renamed them. */
 import type { JsonObject } from '../../core/locks/json.ts';
 import { bypassMessage } from '../../features/bypasses/bypass.ts';
-import { leaderLostLogMessage, leaderRegainedLogMessage } from '../../diagnosis/incidents/incident-record.ts';
 import { theftMessage } from '../../features/thefts/theft.ts';
 import {
   holderChangedLogMessage,
@@ -9,6 +8,7 @@ import {
   processStartLogMessage,
   violationLogMessages,
 } from '../../webhook/log/record.ts';
+import { leaderLostLogMessage, leaderRegainedLogMessage } from '../../symptoms/loss-record.ts';
 
 const ownMessages = [
   ...Object.values(violationLogMessages),

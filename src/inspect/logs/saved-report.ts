@@ -4,7 +4,6 @@
  */
 import { isObject, listAt, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { leaderLostLogMessage, type LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
 import {
   isGapCause,
   type CoverageGap,
@@ -16,6 +15,7 @@ import { savedReportStart } from '../../text/input/looks-like.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { parseBareViolation, parseLogLine, type LockLogEntry, type ParsedLogRecord } from './entry.ts';
 import { asTotals } from './totals.ts';
+import { leaderLostLogMessage, type LossWithFacts } from '../../symptoms/loss-record.ts';
 
 /** What has narrowed a report besides its period. `logLevel` is set if a log counted as complete although it has only rejected writes. */
 export type ReportFilters = Readonly<

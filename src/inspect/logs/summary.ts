@@ -3,7 +3,6 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { sendObjectRequest } from '../../kube-client/requests.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
-import * as incidents from '../../diagnosis/incidents/incident-record.ts';
 import {
   clipPeriods,
   type CoverageGap,
@@ -16,6 +15,7 @@ import { heartbeatLocation, readIfPermitted } from '../cluster/reading/installat
 import { listReplicaPods, type ReadScope } from '../cluster/reading/read.ts';
 import { coverageOfCluster, presentOutageOf } from './coverage.ts';
 import { readLogPeriods, replicaPodOf } from './pod-logs.ts';
+import { type LossWithFacts, parseLossWithFacts } from '../../symptoms/loss-record.ts';
 
 type Summary = stored.ActivitySummary;
 
@@ -44,7 +44,7 @@ export async function readSummary(
 }
 
 interface StoredLosses extends Outcome {
-  readonly observed: readonly incidents.LossWithFacts[];
+  readonly observed: readonly LossWithFacts[];
   readonly coverage: TimeCoverage;
   /** The parts of the period in which replicas did not watch ConfigMap and Endpoints locks. */
   readonly leasesOnly: readonly TimePeriod[];
@@ -66,7 +66,7 @@ export async function readStoredLockLosses(
   );
   return {
     ...outcome,
-    observed: summary.incidents.flatMap(({ observed }) => incidents.parseLossWithFacts(observed) ?? []),
+    observed: summary.incidents.flatMap(({ observed }) => parseLossWithFacts(observed) ?? []),
     coverage: coverageOfCluster({ summary, logs }, { fromMs, nowMs, namespace, of: 'incidents' }),
     leasesOnly: clipPeriods({ fromMs, toMs: nowMs }, stored.leasesOnlyPeriodsIn(summary)),
   };

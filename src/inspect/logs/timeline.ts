@@ -2,8 +2,8 @@
  * Draws from logs who held a lock when. Changes of holder give the starts and ends, and a rejection shows the holder at that moment. A lock
  * keeps naming a dead holder, so the times without a leader come from the replicas' incidents. Time without evidence is marked unknown.
  */
-import { emptyEvidence, type LockLossCause } from '../../diagnosis/evidence/evidence.ts';
-import { addLossEvidence, type LossWithFacts } from '../../diagnosis/incidents/incident-record.ts';
+import { emptyEvidence } from '../../diagnosis/evidence/evidence.ts';
+import { addLossEvidence } from '../../diagnosis/incidents/incident-record.ts';
 import { diagnoseLockLosses, type LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import { clipPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
 import {
@@ -16,6 +16,8 @@ import { addStoredChanges, addToEvidence } from './log-evidence.ts';
 import { concurrentMs, outcomesOf } from './outcomes.ts';
 import { mergeRepeats } from './rejections.ts';
 import { isChangeLogged, sightingsOf, withoutFailedCreations, type HolderSighting } from './sightings.ts';
+import type { LockLossCause } from '../../symptoms/loss.ts';
+import type { LossWithFacts } from '../../symptoms/loss-record.ts';
 
 export interface TimelineSpan extends TimePeriod {
   /** `unknown`: the time was not seen, or the holder changed and the change is not in the logs. */

@@ -5,6 +5,7 @@ import { printable } from '../../text/print/text.ts';
 import type { AuditLogCounts } from '../audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
 import { sum } from '../../runtime/lists.ts';
+import { inputCaveats, describeDamagedEvents } from '../audit-logs/input-caveats.ts';
 
 /** LIMIT: an audit level comes from the log, and may be any text. */
 const levelMax = 256;
@@ -22,19 +23,6 @@ export function checkerCaveats({ counts, locks, records: { dropped } }: PastWrit
       `there were more locks than are kept: ${locks.evictions} times one was forgotten, and its next write not checked; look at namespaces one by one, with -n`,
     dropped.records > 0 &&
       `there were more records than are kept: ${dropped.records}, of ${countWithNoun(dropped.writes, 'write')}, were dropped; the totals hold them`,
-  ].filter((caveat) => caveat !== false);
-}
-
-/** The caveats about files and lines that could not be read as audit events. */
-export function inputCaveats(read: AuditLogCounts): readonly string[] {
-  const { tooLong, cut } = read.skipped;
-  const notEvents = read.skipped.notEvents - read.damaged.count;
-  return [
-    ...read.wrongFiles,
-    notEvents > 0 && `${countWithNoun(notEvents, 'line is', 'lines are')} no audit events, and left out`,
-    read.damaged.count > 0 && describeDamagedEvents(read),
-    tooLong > 0 && `${countWithNoun(tooLong, 'line is', 'lines are')} too long, and left out`,
-    cut > 0 && 'the last line of a file is cut, and left out',
   ].filter((caveat) => caveat !== false);
 }
 
@@ -149,10 +137,6 @@ function describeMissingObjects(read: AuditLogCounts): string {
   const what = `records writes to locks without their objects (${levelsOf(read)})`;
   if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAdvice()}`;
   return `it ${what}; ${policyAdvice}. ${managedClusterAdvice()}`;
-}
-
-export function describeDamagedEvents({ damaged }: AuditLogCounts): string {
-  return `${countWithNoun(damaged.count, 'event')} could not be read; in the first, ${printable(damaged.why)}`;
 }
 
 function levelsOf({ withoutObjects: levels }: AuditLogCounts): string {

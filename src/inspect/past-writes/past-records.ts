@@ -11,9 +11,6 @@ export type PastViolationRecord = RejectionRecord & {
   readonly manager: string;
 };
 
-/** The replica name in the records of past writes, which no real replica has checked. */
-export const replayReplicaName = 'replay';
-
 export class PastViolationRecords {
   /** The number of writes, by the enforcement of each one's most severe violation. */
   readonly writes: Record<Enforcement, number> = { Deny: 0, Warn: 0, Audit: 0 };

@@ -19,10 +19,10 @@ import { builtInSettings } from '../../policy/built-in.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { matchingWebhooks, webhooksForPolicies } from '../admission/webhooks.ts';
 import { printable } from '../../text/print/text.ts';
-import { buildRejectionRecord } from '../../webhook/log/record.ts';
+import { buildRejectionRecord, replayReplicaName } from '../../webhook/log/record.ts';
 import type { AuditedWrite } from '../audit-logs/audit-event.ts';
 import { LockHistoryStore } from '../locks/lock-store.ts';
-import { PastViolationRecords, replayReplicaName } from './past-records.ts';
+import { PastViolationRecords } from './past-records.ts';
 import { nextOnTimeRenewal, isRenewerKnown, onTimeRenewalOf, type OnTimeRenewal } from '../locks/routine.ts';
 import {
   isOutOfOrder,

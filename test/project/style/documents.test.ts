@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { clauseTexts } from '../../../src/core/clauses.ts';
 import { compatibleProfile, reasonDescriptions, type ViolationReason } from '../../../src/core/reasons.ts';
-import { fenceRejectionSuffix } from '../../../src/features/fences/expressions.ts';
 import { pages } from './pages.ts';
 import { files, read } from './tree.ts';
+import { fenceRejectionSuffix } from '../../../src/webhook/registration/fence-names.ts';
 
 const semantics = read('docs/reference/rules.md');
 const clausePages = semantics + read('docs/development/evidence.md');

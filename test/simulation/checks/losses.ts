@@ -1,6 +1,5 @@
 /** A leader that is lost while all is well gets an incident, with its times, at every replica (docs/extras/diagnose.md). */
 import { describeLock } from '../../../src/core/lock.ts';
-import { leaderLostLogMessage } from '../../../src/diagnosis/incidents/incident-record.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -8,6 +7,7 @@ import type { Commitment } from '../ledger.ts';
 import type { LogLine, Replica } from '../replica.ts';
 import type { Workload } from '../workload.ts';
 import { impreciseMs, type Check, type LockWrite } from './check.ts';
+import { leaderLostLogMessage } from '../../../src/symptoms/loss-record.ts';
 
 const reported = 'a lost leader gets an incident';
 /** A replica looks at the pod every three seconds until the cause is settled, but at most twelve times. */

@@ -1,6 +1,5 @@
 /** Draws a lock's timeline as text for a terminal. */
 import { enforcementActions } from '../../../core/reasons.ts';
-import { loggedLockName } from '../../../diagnosis/evidence/checked-writes.ts';
 import { shellStep } from '../../../text/print/advice.ts';
 import { shortenHolder } from '../../../text/print/cells.ts';
 import { Table } from '../../../text/print/table.ts';
@@ -29,6 +28,7 @@ import {
   drawnRejections,
 } from './layout.ts';
 import type { CommandIo } from '../../cli/io.ts';
+import { loggedLockName } from '../../../webhook/log/record.ts';
 
 const unicode = {
   held: '█',

@@ -5,7 +5,7 @@ import { lockWarning } from '../../../webhook/log/lock-warning.ts';
 import type { MonotonicMs } from '../../../core/time/time.ts';
 import { isLockSharedByDesign } from '../../candidates/rivals.ts';
 import { isLostToOther } from '../../../history/change.ts';
-import { flappingNote, flappingReason } from '../../warnings/holder-changes.ts';
+import { flappingNote, flappingReason } from '../../../symptoms/holder-changes.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';

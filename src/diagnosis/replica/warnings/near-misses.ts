@@ -1,8 +1,7 @@
-/** Reports near misses (see diagnosis/warnings/near-miss.ts) in a metric, in the log and in Events. */
+/** Reports near misses (see symptoms/near-miss.ts) in a metric, in the log and in Events. */
 import type { Counter } from '@prometheus-io/client';
 import { describeLock, lockKinds, type LockRef } from '../../../core/lock.ts';
 import { isSameRenewal } from '../../../core/memory/stored.ts';
-import { mayBeElectionLock } from '../../evidence/elections.ts';
 import { dueRenewalWarning } from '../../warnings/slow-renewals.ts';
 import { lockWarning } from '../../../webhook/log/lock-warning.ts';
 import {
@@ -12,11 +11,12 @@ import {
   nearMissReason,
   tookMostOfLease,
   usualGapSamplesMin,
-} from '../../warnings/near-miss.ts';
+} from '../../../symptoms/near-miss.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import type { TrackedLockChange, LongRenewalGap } from '../tracked-lock.ts';
 import { initAtZero } from '../../../webhook/metrics/registry.ts';
+import { mayBeElectionLock } from '../../../policy/election-locks.ts';
 
 /** LIMIT: one stall of etcd delays every lock. A few reports show that, and leave room for Events about rejections. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };

@@ -21,7 +21,7 @@ import {
   sharingAgeMaxMs,
   provenSharing,
   type SharedIdentityEvidence,
-} from '../../warnings/shared-identity.ts';
+} from '../../../symptoms/shared-identity.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import { trackedLockOf, type TrackedLock } from '../tracked-lock.ts';
 import { inlineStep } from '../../../text/print/advice.ts';

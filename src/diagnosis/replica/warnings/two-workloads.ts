@@ -6,13 +6,17 @@ import type { Pod } from '../../../kube-client/objects.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { lockWarning } from '../../../webhook/log/lock-warning.ts';
-import { holdsFactFromState, guessWorkloadKey } from '../../evidence/workloads.ts';
-import { findCandidatesByLock, listedPodOf } from '../../candidates/candidates.ts';
-import type { LockAcquisition, DiagnosisFact, LockLoss } from '../../evidence/evidence.ts';
+import { holdsFactFromState } from '../../evidence/workloads.ts';
+import { findCandidatesByLock } from '../../candidates/candidates.ts';
+import type { LockAcquisition } from '../../evidence/evidence.ts';
 import { lifecycleFactsOfPod, guessHolderPod, defaultGraceMs } from '../../evidence/pod-facts.ts';
-import { describeRivals, isLockSharedByDesign, twoWorkloadsAdvice } from '../../candidates/rivals.ts';
+import { describeRivals, isLockSharedByDesign } from '../../candidates/rivals.ts';
 import { hasTermExpired } from '../../../history/term.ts';
-import { formerPodAnnotation, twoWorkloadsReason } from '../../warnings/holder-changes.ts';
+import {
+  formerPodAnnotation,
+  twoWorkloadsReason,
+  twoWorkloadsAdvice,
+} from '../../../symptoms/holder-changes.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { Loop } from '../../../runtime/loop.ts';
@@ -25,6 +29,8 @@ import type {
 import type { RenewalTracker } from '../renewal-tracker.ts';
 import type { TrackedLockChange, TrackedLock } from '../tracked-lock.ts';
 import { LossLookups, podPlaceOf } from '../lookups.ts';
+import type { DiagnosisFact, LockLoss } from '../../../symptoms/loss.ts';
+import { listedPodOf, guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
 
 /** LIMIT: a pod that released the lock in order to terminate is gone after this time. One that keeps running has used it as a mutex. */
 const settleMs = defaultGraceMs + 1_000;

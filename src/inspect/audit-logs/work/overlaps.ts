@@ -8,11 +8,11 @@ import { kubectlResourceName } from '../../../features/fences/resources.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { doTermsOverlap } from '../../../history/term.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
-import type { LockLoss } from '../../../diagnosis/evidence/evidence.ts';
 import { wasLockRenamed, type HolderSuccession } from '../../locks/renamed.ts';
 import { usualDeadlineMs } from '../../../diagnosis/evidence/timing.ts';
 import { PossibleLocks } from './possible-locks.ts';
-import type { PodRequest, PodTerm, PodElectionRole } from './role.ts';
+import { type PodRequest, type PodTerm, type PodElectionRole, mayBeLeaderWork } from './role.ts';
+import type { LockLoss } from '../../../symptoms/loss.ts';
 
 /**
  * Why two pods worked at once, with the `terms` that prove it. `Unknown`: the pods take turns in patching one Lease whose content the audit
@@ -104,19 +104,6 @@ const podsMax = 16;
 const resourcesMax = 64;
 /** LIMIT: enough objects in a report to recognise the work. */
 const objectsNamed = 3;
-
-/**
- * Matches the requests that are no leader's work. Every candidate writes Leases and Events, and requests such as TokenReviews or exec store
- * nothing.
- */
-const noWork =
-  /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
-
-export function mayBeLeaderWork(target: Omit<PodRequest['target'], 'namespace' | 'name'>): boolean {
-  return (
-    target.resource !== '' && !noWork.test(`${target.apiGroup}/${target.resource}/${target.subresource}`)
-  );
-}
 
 /** Takes in the requests of an audit log one by one, and collects the overlaps in `found`. */
 export class OverlapDetector {

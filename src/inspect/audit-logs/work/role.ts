@@ -1,9 +1,8 @@
 /** Tells from the terms of locks whether a pod was a holder, a former holder or a standby when it made a request. Pure. */
-import { isSameWorkload, containsPodName } from '../../../core/holder/pod-names.ts';
+import { isSameWorkload, containsPodName, differInReplicaSet } from '../../../core/holder/pod-names.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { leaderWritesMin } from '../../../history/contest.ts';
 import { mayBeLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../../history/term.ts';
-import { differInReplicaSet } from '../../../diagnosis/evidence/workloads.ts';
 
 /** A request in an audit log, with what is needed to recognise a leader's work. Times are Unix milliseconds. */
 export interface PodRequest {
@@ -108,4 +107,17 @@ function leaderAt(terms: readonly PodTerm[], pod: PodBoundToToken, atMs: number)
 
 function isHeldAt({ endedMs, renewedMs, leaseMs }: LeadershipTerm, atMs: number, graceMs: number): boolean {
   return atMs <= Math.min(endedMs + graceMs, renewedMs + leaseMs);
+}
+
+/**
+ * Matches the requests that are no leader's work. Every candidate writes Leases and Events, and requests such as TokenReviews or exec store
+ * nothing.
+ */
+const noWork =
+  /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
+
+export function mayBeLeaderWork(target: Omit<PodRequest['target'], 'namespace' | 'name'>): boolean {
+  return (
+    target.resource !== '' && !noWork.test(`${target.apiGroup}/${target.resource}/${target.subresource}`)
+  );
 }

@@ -3,23 +3,16 @@ import type { CoreEvent } from '../../../kube-client/objects.ts';
 import { parseJson } from '../../../core/locks/json.ts';
 import { printable } from '../../../text/print/text.ts';
 import { bypassAnnotation, parseBypass } from '../../../features/bypasses/bypass.ts';
-import { sharingAnnotation, sharedIdentityReason } from '../../../diagnosis/warnings/shared-identity.ts';
-import {
-  newLoss,
-  lockLossSchema,
-  evidenceLengthMax,
-  type DiagnosisEvidence,
-} from '../../../diagnosis/evidence/evidence.ts';
-import {
-  addLossEvidence,
-  incidentAnnotation,
-  parseLossWithFacts,
-} from '../../../diagnosis/incidents/incident-record.ts';
+import { sharingAnnotation, sharedIdentityReason } from '../../../symptoms/shared-identity.ts';
+import { newLoss, type DiagnosisEvidence } from '../../../diagnosis/evidence/evidence.ts';
+import { addLossEvidence, incidentAnnotation } from '../../../diagnosis/incidents/incident-record.ts';
 import {
   parseOptionalTimestampMs,
   guessHolderPod,
   defaultGraceMs,
 } from '../../../diagnosis/evidence/pod-facts.ts';
+import { lockLossSchema, evidenceLengthMax } from '../../../symptoms/loss.ts';
+import { parseLossWithFacts } from '../../../symptoms/loss-record.ts';
 
 /** Adds what one Event shows to the evidence. `isGone` tells whether the pod with a given uid no longer exists. */
 export function addEventEvidence(

@@ -3,9 +3,8 @@
  * acquire, and leader election that is turned off. Pure.
  */
 import type { ContainerStatus, Pod } from '../../../kube-client/objects.ts';
-import { workloadOf } from '../../../core/holder/pod-names.ts';
+import { workloadOf, differInReplicaSet } from '../../../core/holder/pod-names.ts';
 import { formatTimeSpan } from '../../../core/time/span.ts';
-import { differInReplicaSet } from '../../../diagnosis/evidence/workloads.ts';
 import { findElectionFlag } from '../../../diagnosis/candidates/election-flags.ts';
 import { inlineStep } from '../../../text/print/advice.ts';
 import { printable } from '../../../text/print/text.ts';

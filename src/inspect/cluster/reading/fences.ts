@@ -1,4 +1,4 @@
-/** Reads *fences*, which reject a former leader's writes: which depend on each lock, which are invalid, and what shows their weaknesses. */
+/** Reads what shows the weaknesses of fences. */
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../../kube-client/objects.ts';
 import {
   admissionPolicies,
@@ -11,9 +11,9 @@ import { getOrThrow } from '../../../kube-client/requests.ts';
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { isKubeError, nullOnErrorKind } from '../../../kube-client/errors.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
-import { describeLock, type LockRef } from '../../../core/lock.ts';
+import type { LockRef } from '../../../core/lock.ts';
 import { readLock } from '../../../core/locks/registry.ts';
-import { describeFence, lockFenceResource, type LockFence } from '../../../features/fences/api.ts';
+import type { LockFence } from '../../../features/fences/api.ts';
 import {
   podAccountOf,
   searchedLeasesMax,
@@ -22,10 +22,7 @@ import {
   leaseIfUnexpired,
   type FenceLeases,
 } from '../../../features/fences/lease-facts.ts';
-import { fencePolicyNamePrefix } from '../../../features/fences/objects.ts';
 import type { FetchedLock } from './one-lock.ts';
-import { forEachListed, type ReadScope } from './read.ts';
-import type { InvalidFence } from '../snapshot/snapshot.ts';
 
 interface AdmissionPolicies {
   readonly policies: readonly AdmissionPolicy[];
@@ -109,44 +106,4 @@ export async function findMissingNamespaces(
       else throw error;
     });
   return { lacksNamespace: (name) => missing.has(name), unread };
-}
-
-/**
- * Reads which fences depend on each lock, by `KIND/NAMESPACE/NAME`. The values look like `lockfence/team/operator (Deny)`.
- *
- * @throws KubeError
- */
-export async function readFenceNames(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]>> {
-  // Not selected by label, because a kustomization may have replaced the labels.
-  const bindings = await listWithoutPaging(client, admissionPolicyBindings).catch(
-    nullOnErrorKind('not-found'),
-  );
-  const fences = new Map<string, readonly string[]>();
-  for (const { spec } of bindings ?? []) {
-    if (spec?.policyName?.startsWith(fencePolicyNamePrefix) !== true) continue;
-    const { namespace = '', name = '' } = spec.paramRef ?? {};
-    const lock = describeLock({ kind: 'Lease', namespace, name });
-    const fenceName = spec.policyName.replace(fencePolicyNamePrefix, '').replace('.', '/');
-    const fence = `lockfence/${fenceName} (${String(spec.validationActions?.[0])})`;
-    // A fence may have several bindings.
-    fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
-  }
-  return fences;
-}
-
-/**
- * Lists the invalid LockFences. Without the component `fences`, there are none.
- *
- * @throws KubeError
- */
-export async function readInvalidFences({
-  client,
-  namespace,
-}: Pick<ReadScope, 'client' | 'namespace'>): Promise<readonly InvalidFence[]> {
-  const found: InvalidFence[] = [];
-  await forEachListed(client, { ...lockFenceResource, namespace }, (listed) => {
-    const invalid = listed.object.status?.conditions?.find(({ reason }) => reason === 'Invalid');
-    if (invalid !== undefined) found.push({ fence: describeFence(listed), message: invalid.message });
-  });
-  return found;
 }

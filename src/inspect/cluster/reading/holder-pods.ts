@@ -10,13 +10,13 @@ import { guessPodNames } from '../../../core/holder/holder-pod.ts';
 import { emptyLockMemory } from '../../../core/memory/lock-memory.ts';
 import { parseLockRef } from '../../../core/lock.ts';
 import type { Interval } from '../../../core/time/time.ts';
-import type { HolderPodFinder } from '../../../diagnosis/evidence/evidence.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import type { LockHistoryStore } from '../../locks/lock-store.ts';
 import { forEachListed, type ReadScope } from './read.ts';
 import { holderAtTime, type HolderPodClues } from '../snapshot/pods/holder.ts';
 import { PodIndex } from '../snapshot/pods/pod-index.ts';
 import { WorkloadPodStore } from '../snapshot/pods/workloads.ts';
+import type { HolderPodFinder } from '../../../core/locks/durationless-holders.ts';
 
 const runningPods = { ...allPods, metadataOnly: true, fieldSelector: unfinishedPods };
 

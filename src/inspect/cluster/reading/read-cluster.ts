@@ -12,7 +12,6 @@ import { exemptsAnyAccount } from '../../../features/protection/protection.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import { hasCamelLabel } from '../../locks/client-form.ts';
 import { recordClockSkew } from '../snapshot/clocks.ts';
-import { readFenceNames, readInvalidFences } from './fences.ts';
 import { readHealthObjects } from './health-objects.ts';
 import { readHoldersInDoubt } from './holder-details.ts';
 import { LockLoader } from './lock-loader.ts';
@@ -38,6 +37,7 @@ import type { ApiServerCheck } from '../snapshot/own-objects.ts';
 import { policiesUnreadMessage } from '../snapshot/loaded-policies.ts';
 import { podsGuessedMessage } from '../snapshot/limits.ts';
 import { nullOnKubeError } from '../../../kube-client/errors.ts';
+import { readFenceNames, readInvalidFences } from './fence-names.ts';
 
 type LockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
 

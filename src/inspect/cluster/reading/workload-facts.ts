@@ -3,8 +3,7 @@ import type { KubeClient } from '../../../kube-client/client.ts';
 import { get } from '../../../kube-client/requests.ts';
 import { workloadResources } from '../../../kube-client/workload-resources.ts';
 import { workloadOf } from '../../../core/holder/pod-names.ts';
-import { holdsFactFromState, workloadKey, guessWorkloadKey } from '../../../diagnosis/evidence/workloads.ts';
-import type { DiagnosisFact, LockLoss } from '../../../diagnosis/evidence/evidence.ts';
+import { holdsFactFromState } from '../../../diagnosis/evidence/workloads.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { currentHolderOf } from '../snapshot/pods/holder.ts';
 import { candidatesFact, isHeir } from '../../../diagnosis/candidates/heirs.ts';
@@ -12,6 +11,8 @@ import { isLongVacant } from '../../../diagnosis/candidates/demand.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { namedHolderClues } from './holder-pods.ts';
 import { nullOnKubeError } from '../../../kube-client/errors.ts';
+import type { DiagnosisFact, LockLoss } from '../../../symptoms/loss.ts';
+import { workloadKey, guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
 
 export const demandUnknownMessage = 'whether locks were abandoned is not known';
 

@@ -17,7 +17,6 @@ import {
 import { formatTimeSpan } from '../../../core/time/span.ts';
 import type { MonotonicMs } from '../../../core/time/time.ts';
 import type { LockDisplayState } from '../../../webhook/judge/lock-view.ts';
-import { mayBeElectionLock } from '../../../diagnosis/evidence/elections.ts';
 import { mayBeElection } from '../../../history/election.ts';
 import { formatStep, inlineStep } from '../../../text/print/advice.ts';
 import { printable } from '../../../text/print/text.ts';
@@ -38,6 +37,7 @@ import {
 import type { PodIndex } from '../snapshot/pods/pod-index.ts';
 import type { LockDiagnosis } from '../snapshot/snapshot.ts';
 import { objectNameLengthMax } from '../../../core/names/object-name.ts';
+import { mayBeElectionLock } from '../../../policy/election-locks.ts';
 
 interface FindingInputs {
   readonly view: LockDisplayState;

@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest';
 import { runDiagnoseCommand } from '../../../../src/commands/diagnose/diagnose.ts';
 import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
-import { leaderLostLogMessage } from '../../../../src/diagnosis/incidents/incident-record.ts';
 import { at, rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
+import { leaderLostLogMessage } from '../../../../src/symptoms/loss-record.ts';
 
 const { fileOf } = temporaryFiles();
 const msAt = (time: string): number => Date.parse(at(time));

@@ -3,7 +3,7 @@ import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
-import { newLoss, type DiagnosisFact } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { incidentAnnotation } from '../../../../src/diagnosis/incidents/incident-record.ts';
 import { unknownLockName } from '../../../../src/diagnosis/evidence/lock-names.ts';
 import { buildDiagnosisReport, type DiagnosisReport } from '../../../../src/commands/diagnose/report.ts';
@@ -18,6 +18,7 @@ import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.t
 import { setImpersonation } from '../../inspect/support/impersonation.ts';
 import { a, b, c, d } from './support/scene.ts';
 import { admissionCollectionPathOf } from '../../../support/paths.ts';
+import type { DiagnosisFact } from '../../../../src/symptoms/loss.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => (cluster = started));

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
-import { fenceRejectionSuffix } from '../../../../src/features/fences/expressions.ts';
 import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
 import type { OverlapReport } from '../../../../src/commands/diagnose/concurrent-work.ts';
 import { timeAt } from '../../diagnosis/objects.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { a, b, c, d, Scene } from './support/scene.ts';
+import { fenceRejectionSuffix } from '../../../../src/webhook/registration/fence-names.ts';
 
 const { fileOf } = temporaryFiles();
 

@@ -1,22 +1,17 @@
 /** Who wants a lock, and what follows from that. Times are seconds after three o'clock, and the evidence ends at 1,000. */
 import { describe, expect, it } from 'vitest';
-import { holdsFact, guessWorkloadKey } from '../../../../src/diagnosis/evidence/workloads.ts';
-import {
-  findCandidatesByLock,
-  isLockWanted,
-  listedPodOf,
-  type ListedPod,
-} from '../../../../src/diagnosis/candidates/candidates.ts';
+import { holdsFact } from '../../../../src/diagnosis/evidence/workloads.ts';
+import { findCandidatesByLock, isLockWanted } from '../../../../src/diagnosis/candidates/candidates.ts';
 import {
   newLoss,
   type LockAcquisition,
   type DiagnosisEvidence,
-  type DiagnosisFact,
-  type LockLoss,
 } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/diagnosis/incidents/incident.ts';
 import { describeRivals } from '../../../../src/diagnosis/candidates/rivals.ts';
 import { startMs } from '../../../support/features/diagnosis.ts';
+import type { DiagnosisFact, LockLoss } from '../../../../src/symptoms/loss.ts';
+import { listedPodOf, type ListedPod, guessWorkloadKey } from '../../../../src/kube-client/pod-workloads.ts';
 
 const at = (second: number): number => startMs + second * 1_000;
 const orders = 'lease/team/orders';

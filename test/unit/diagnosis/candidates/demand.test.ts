@@ -4,12 +4,11 @@ import { isHeir } from '../../../../src/diagnosis/candidates/heirs.ts';
 import {
   newLoss,
   type DiagnosisEvidence,
-  type DiagnosisFact,
   type DiagnosisFactOfKind,
-  type LockLoss,
 } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/diagnosis/incidents/incident.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
+import type { DiagnosisFact, LockLoss } from '../../../../src/symptoms/loss.ts';
 
 const lock = 'lease/team/app';
 const pod = 'team/app-7d4b9c8f6d-bbbbb';

@@ -1,12 +1,9 @@
 /** A bypass that ends a term is an incident, also if nothing else tells of that loss. */
 import { expect, test } from 'vitest';
-import {
-  newLoss,
-  type DiagnosisFactOfKind,
-  type LockLoss,
-} from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss, type DiagnosisFactOfKind } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/diagnosis/incidents/incident.ts';
 import { t0 } from '../../../support/locks.ts';
+import type { LockLoss } from '../../../../src/symptoms/loss.ts';
 
 type Bypass = DiagnosisFactOfKind<'bypass'>;
 

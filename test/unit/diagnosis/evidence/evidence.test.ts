@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { wasHandedOnByHolder, newLoss, type LockLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { wasHandedOnByHolder, newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import type { LockLoss } from '../../../../src/symptoms/loss.ts';
 
 it('a lock was handed on by its holder only if that wrote the next holder into the live lock', () => {
   const next = { holder: 'db-1', atMs: 0, writer: 'team/db-0' };

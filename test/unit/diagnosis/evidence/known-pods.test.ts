@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
-import { newLoss, emptyEvidence, type LockLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss, emptyEvidence } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/diagnosis/incidents/incident.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
+import type { LockLoss } from '../../../../src/symptoms/loss.ts';
 
 const ofAddOn = 'lease/kube-system/issuer';
 const ofTeam = 'lease/team/orders';

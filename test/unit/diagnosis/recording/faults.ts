@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient } from '../../../../src/kube-client/client.ts';
-import type { LockLossCause } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { freePorts } from '../../../../src/sandbox/free-port.ts';
 import { clientFor, getObject, mergePatch } from '../../../integration/support/requests.ts';
 import type { FaultyProxy } from '../../../support/faulty-proxy.ts';
 import { deadline, lease, type Library, type Pod } from './pod.ts';
+import type { LockLossCause } from '../../../../src/symptoms/loss.ts';
 
 export interface Stage {
   readonly admin: KubeClient;

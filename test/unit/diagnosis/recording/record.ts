@@ -9,7 +9,6 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { runDiagnoseCommand } from '../../../../src/commands/diagnose/diagnose.ts';
-import type { LockLossCause } from '../../../../src/diagnosis/evidence/evidence.ts';
 import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { ensureControlPlaneBinaries } from '../../../../src/sandbox/control-plane-binaries.ts';
@@ -27,6 +26,7 @@ import { bystanders, faults, timeouts, type Fault, type Stage } from './faults.t
 import { lease, Pod, type Library } from './pod.ts';
 import { scoreOf, type Truth } from '../../../support/features/diagnosis-score.ts';
 import '../../../support/cut-off.ts';
+import type { LockLossCause } from '../../../../src/symptoms/loss.ts';
 
 const [leader = '', python = '', ...asked] = process.argv.slice(2);
 const libraries: readonly Library[] = ['client-go', 'controller-runtime', 'python'];

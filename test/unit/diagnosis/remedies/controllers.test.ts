@@ -1,15 +1,11 @@
 /** The causes and the advice for what real controllers do: freezes, renamed locks, and handovers on request. */
 import { describe, expect, it } from 'vitest';
-import {
-  newLoss,
-  emptyEvidence,
-  type DiagnosisFact,
-  type LockLoss,
-} from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss, emptyEvidence } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { addLossEvidence } from '../../../../src/diagnosis/incidents/incident-record.ts';
 import { diagnoseLockLosses } from '../../../../src/diagnosis/incidents/incident.ts';
 import { diagnosed, klog, startMs, time } from '../../../support/features/diagnosis.ts';
 import { ended, expired, incidentOf, outage, textOf, type Case } from './support.ts';
+import type { DiagnosisFact, LockLoss } from '../../../../src/symptoms/loss.ts';
 
 const at = (second: number): number => startMs + 1_000 * second;
 const served = (isAudited: boolean): DiagnosisFact => ({

@@ -1,12 +1,7 @@
 /** One loss of the pod `team/a`, in a cluster that a test describes. */
 import { podProcessesOf } from '../../../../src/kube-client/pod-reports.ts';
 import { parseLockRef } from '../../../../src/core/lock.ts';
-import {
-  newLoss,
-  emptyEvidence,
-  type DiagnosisFact,
-  type LockLoss,
-} from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss, emptyEvidence } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses, type LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
 import type { CurrentLockInCluster, ReleaseSetup } from '../../../../src/diagnosis/remedies/inputs.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
@@ -14,6 +9,7 @@ import { readLock } from '../../../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { leaseObject, type LeaseState } from '../objects.ts';
 import { startMs } from '../../../support/features/diagnosis.ts';
+import type { DiagnosisFact, LockLoss } from '../../../../src/symptoms/loss.ts';
 
 export interface Case {
   readonly name?: string;

@@ -1,6 +1,6 @@
 /** The summary in the cluster: what it keeps, and whose rows give way. */
 import { describe, expect, it } from 'vitest';
-import { newLoss, type LockLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { mergeBatch, type SummaryBatch } from '../../../../src/features/summary/replica/batch.ts';
 import { coverageOfCluster } from '../../../../src/inspect/logs/coverage.ts';
@@ -15,6 +15,7 @@ import {
   type WriteTally,
 } from '../../../../src/features/summary/summary.ts';
 import { record } from '../../../support/webhook/log-records.ts';
+import type { LockLoss } from '../../../../src/symptoms/loss.ts';
 
 const t0 = Date.parse('2026-03-01T00:00:00Z');
 const dayMs = 86_400_000;

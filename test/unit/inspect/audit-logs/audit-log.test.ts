@@ -2,7 +2,6 @@
 import { Readable } from 'node:stream';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { fenceRejectionSuffix } from '../../../../src/features/fences/expressions.ts';
 import {
   auditFilterForUser,
   lockEventFilter,
@@ -17,6 +16,7 @@ import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../../../support/inspect/audit-events.ts';
 import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
 import { cases } from '../../../support/effort.ts';
+import { fenceRejectionSuffix } from '../../../../src/webhook/registration/fence-names.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 

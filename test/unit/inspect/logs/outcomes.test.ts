@@ -3,13 +3,14 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { runReviewShowCommand } from '../../../../src/commands/review/show.ts';
 import { runReviewTimelineCommand } from '../../../../src/commands/review/timeline.ts';
-import { emptyEvidence, newLoss, type LockLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
-import { leaderLostLogMessage } from '../../../../src/diagnosis/incidents/incident-record.ts';
+import { emptyEvidence, newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { mergeLosses } from '../../../../src/diagnosis/evidence/merge.ts';
 import { addStoredChanges, readLogAsEvidence } from '../../../../src/inspect/logs/log-evidence.ts';
 import type { LockTimeline } from '../../../../src/inspect/logs/timeline.ts';
 import { fakeIo, sources } from '../../../support/commands/review.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
+import type { LockLoss } from '../../../../src/symptoms/loss.ts';
+import { leaderLostLogMessage } from '../../../../src/symptoms/loss-record.ts';
 
 const lock = 'lease/team/orders';
 const ms = (clock: string): number => Date.parse(at(clock));

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
-import { leaderLostLogMessage } from '../../../../src/diagnosis/incidents/incident-record.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
+import { leaderLostLogMessage } from '../../../../src/symptoms/loss-record.ts';
 
 /** Square brackets mark exact times. */
 function spansOf(...lines: readonly string[]): string {

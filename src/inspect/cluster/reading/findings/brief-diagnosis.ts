@@ -6,7 +6,7 @@ import type { Pod } from '../../../../kube-client/objects.ts';
 import { readPodByName } from '../../../../kube-client/pod-reports.ts';
 import { coreEvents } from '../../../../kube-client/resources.ts';
 import { describeLock } from '../../../../core/lock.ts';
-import { addLockEvidence, mayBeElectionLock } from '../../../../diagnosis/evidence/elections.ts';
+import { addLockEvidence } from '../../../../diagnosis/evidence/elections.ts';
 import { addEventEvidence } from '../../checks/event-facts.ts';
 import { emptyEvidence, type DiagnosisEvidence } from '../../../../diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses, type LockLossIncident } from '../../../../diagnosis/incidents/incident.ts';
@@ -26,6 +26,7 @@ import type { ClusterReader } from '../cluster-reader.ts';
 import type { FindingEvidence } from '../../snapshot/snapshot.ts';
 import { knownTerms } from './candidate-hazards.ts';
 import { nullOnKubeError } from '../../../../kube-client/errors.ts';
+import { mayBeElectionLock } from '../../../../policy/election-locks.ts';
 
 export interface RecentLosses extends Pick<FindingEvidence, 'diagnosed' | 'abandoned'> {
   /** The recent losses, without orderly handovers, and without old locks that a program has left behind. */

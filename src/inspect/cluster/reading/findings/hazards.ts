@@ -7,7 +7,6 @@ import { mutatingWebhookConfigurations, webhookConfigurations } from '../../../.
 import { describeLock } from '../../../../core/lock.ts';
 import { fieldsOf } from '../../../../core/locks/json.ts';
 import { webhookConfigurationName } from '../../../../webhook/registration/webhook-configuration.ts';
-import { mayBeElectionLock } from '../../../../diagnosis/evidence/elections.ts';
 import type { DiagnosisEvidence } from '../../../../diagnosis/evidence/evidence.ts';
 import { usualLeaseMs } from '../../../../diagnosis/evidence/timing.ts';
 import type { LockProblem } from '../../../locks/finding-codes.ts';
@@ -19,6 +18,7 @@ import { readCandidateRisks } from './candidate-hazards.ts';
 import { readLockEvents } from './lock-events.ts';
 import { describeWebhookRisk, type ThirdPartyWebhook } from '../../checks/other-webhooks.ts';
 import type { LoadedPolicies } from '../../snapshot/loaded-policies.ts';
+import { mayBeElectionLock } from '../../../../policy/election-locks.ts';
 
 /**
  * The first Kubernetes minor version whose API server can load admission webhooks from files, which the API does not list.

@@ -15,13 +15,13 @@ import {
   flappingReason,
   formerPodAnnotation,
   twoWorkloadsReason,
-} from '../../../../diagnosis/warnings/holder-changes.ts';
-import { nearMissReason } from '../../../../diagnosis/warnings/near-miss.ts';
+} from '../../../../symptoms/holder-changes.ts';
+import { nearMissReason } from '../../../../symptoms/near-miss.ts';
 import {
   sharingAnnotation,
   sharedIdentityReason,
   sharingAgeMaxMs,
-} from '../../../../diagnosis/warnings/shared-identity.ts';
+} from '../../../../symptoms/shared-identity.ts';
 import type { FindingCode, LockProblem } from '../../../locks/finding-codes.ts';
 import { forEachListed, type ReadScope } from '../read.ts';
 

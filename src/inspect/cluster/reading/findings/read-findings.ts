@@ -1,6 +1,5 @@
 /** Reads Events, pods and other webhooks, to find the problems of locks that the lock objects alone do not show. */
 import { KubeError, resultOrKubeError } from '../../../../kube-client/errors.ts';
-import { mayBeElectionLock } from '../../../../diagnosis/evidence/elections.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { currentHolderOf } from '../../snapshot/pods/holder.ts';
 import type { ReadScope } from '../read.ts';
@@ -11,6 +10,7 @@ import { diagnoseBriefly, type RecentLosses } from './brief-diagnosis.ts';
 import { readElectionRisks } from './hazards.ts';
 import { readSharedIdentities } from './lock-events.ts';
 import type { LoadedPolicies } from '../../snapshot/loaded-policies.ts';
+import { mayBeElectionLock } from '../../../../policy/election-locks.ts';
 
 /**
  * Reads the evidence for the findings of all locks.

@@ -8,8 +8,8 @@ import { holderTermOf } from '../../../../core/holder/process.ts';
 import { holderPodOf } from '../../../../core/memory/stored.ts';
 import { lockRecordOf } from '../../../../core/time/stamps.ts';
 import type { Interval } from '../../../../core/time/time.ts';
-import { isSystemLease } from '../../../../diagnosis/evidence/elections.ts';
 import type { LockHistoryStore } from '../../../locks/lock-store.ts';
+import { isSystemLease } from '../../../../policy/election-locks.ts';
 
 export interface HolderPodClues {
   readonly lock: LockRef;

@@ -11,12 +11,12 @@ import { testNamespacePrefix } from '../../../../policy/test-namespaces.ts';
 import { containsNodeName, containsPodName, workloadOf } from '../../../../core/holder/pod-names.ts';
 import { mayBeSharedIdentity, survivesPodRecreation, holderTermOf } from '../../../../core/holder/process.ts';
 import { stampResolutionMs } from '../../../../core/time/time.ts';
-import { isSystemLease } from '../../../../diagnosis/evidence/elections.ts';
 import { addOnNamespace } from '../../../../policy/add-ons.ts';
 import { setInLruMap } from '../../../../runtime/lru.ts';
 import type { HolderPodClues } from './holder.ts';
 import { toIndexedPod, PodsByWorkloadName, type IndexedPod } from './pod-programs.ts';
 import type { HolderPod } from '../../../../core/locks/durationless-holders.ts';
+import { isSystemLease } from '../../../../policy/election-locks.ts';
 
 /**
  * Whether the pod was only guessed from the identity, and is in another namespace than the lock. Different teams give their pods the same

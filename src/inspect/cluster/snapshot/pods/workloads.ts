@@ -4,11 +4,7 @@
  */
 import type { Pod } from '../../../../kube-client/objects.ts';
 import type { WatchedObject } from '../../../../kube-client/resource.ts';
-import {
-  listedPodOf,
-  workloadOwningPod,
-  type ListedPod,
-} from '../../../../diagnosis/candidates/candidates.ts';
+import { listedPodOf, workloadOwningPod, type ListedPod } from '../../../../kube-client/pod-workloads.ts';
 
 type NamedPod = Pick<WatchedObject<Pod>, 'namespace' | 'name'>;
 

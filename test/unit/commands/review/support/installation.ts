@@ -7,7 +7,6 @@ import { systemClock } from '../../../../../src/runtime/clock.ts';
 import type { ReviewCommandOptions } from '../../../../../src/commands/review/options.ts';
 import { runReviewCommand } from '../../../../../src/commands/review/review.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/review/show.ts';
-import { fencePolicyNamePrefix } from '../../../../../src/features/fences/objects.ts';
 import { messageOf } from '../../../../../src/runtime/errors.ts';
 import type { PolicyRef } from '../../../../../src/policy/policy-ref.ts';
 import { apiVersion } from '../../../../../src/policy/api.ts';
@@ -34,6 +33,7 @@ import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { labelsOf } from '../../../../../src/kube-client/resource.ts';
 import { textAt } from '../../../../../src/core/locks/json.ts';
 import { NotingReplica } from '../../../../support/policy/noting-replica.ts';
+import { fencePolicyNamePrefix } from '../../../../../src/webhook/registration/fence-names.ts';
 
 export const podsPath = '/api/v1/namespaces/lockwarden-system/pods';
 export const week = 7 * 1_440;

@@ -1,8 +1,8 @@
 /** Detects a shared identity: several processes renew one lock under the same identity, so all of them lead. Pure. */
-import { hasAllElectionFields, type LockRecord, type LockState } from '../../core/lock.ts';
-import { formatSeconds } from '../../core/message.ts';
-import { lockRecordOf } from '../../core/time/stamps.ts';
-import { printableName } from '../../webhook/judge/lock-view.ts';
+import { hasAllElectionFields, type LockRecord, type LockState } from '../core/lock.ts';
+import { formatSeconds } from '../core/message.ts';
+import { lockRecordOf } from '../core/time/stamps.ts';
+import { printableName } from '../webhook/judge/lock-view.ts';
 import { hasSubsecondPrecision } from './near-miss.ts';
 import { RenewalSeriesDetector } from './renewal-series.ts';
 

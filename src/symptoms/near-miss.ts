@@ -1,8 +1,8 @@
 /** Detects a near miss: a leader kept its lock, but one interval between its renewals took more than half of its lease. Pure. */
-import type { LockState } from '../../core/lock.ts';
-import { formatSeconds } from '../../core/message.ts';
-import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
-import { stampResolutionMs } from '../../core/time/time.ts';
+import type { LockState } from '../core/lock.ts';
+import { formatSeconds } from '../core/message.ts';
+import { lastRenewalStamp, lockRecordOf } from '../core/time/stamps.ts';
+import { stampResolutionMs } from '../core/time/time.ts';
 
 export const nearMissReason = 'LockNearlyLost';
 

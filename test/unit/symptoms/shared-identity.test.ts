@@ -1,11 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { renewalStampsAt, type LockRecord, type LockState } from '../../../../src/core/lock.ts';
-import { serverMs } from '../../../../src/core/time/time.ts';
-import {
-  SharedIdentityDetector,
-  sharingAgeMaxMs,
-} from '../../../../src/diagnosis/warnings/shared-identity.ts';
-import { randomFrom, renewalsOf, type Renewal, type Renewer } from '../../webhook/log/support/renewers.ts';
+import { renewalStampsAt, type LockRecord, type LockState } from '../../../src/core/lock.ts';
+import { serverMs } from '../../../src/core/time/time.ts';
+import { SharedIdentityDetector, sharingAgeMaxMs } from '../../../src/symptoms/shared-identity.ts';
+import { randomFrom, renewalsOf, type Renewal, type Renewer } from '../webhook/log/support/renewers.ts';
 
 function stateAt(ms: number, changed: Partial<LockRecord> = {}): LockState {
   const timeOf = (at: number) => ({ raw: String(at), at: serverMs(at) });
