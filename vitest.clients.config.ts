@@ -6,7 +6,7 @@ export default defineConfig({
   test: {
     name: 'clients',
     include: ['test/clients/*.test.ts'],
-    setupFiles: ['test/support/cut-off.ts'],
+    setupFiles: ['test/support/cut-off.ts', 'tools/with-extras.ts'],
     globalSetup: ['test/support/bundle-setup.ts'],
     reporters: ['verbose'],
     // LIMIT: elections mostly wait, but each may have three JVMs.

@@ -9,7 +9,7 @@ export default defineConfig({
     reporters: ['default', ['json', { outputFile: 'reports/kind.json' }]],
     name: 'kind',
     include: ['test/kind/**/*.test.ts'],
-    setupFiles: ['test/support/cut-off.ts'],
+    setupFiles: ['test/support/cut-off.ts', 'tools/with-extras.ts'],
     fileParallelism: false,
     maxWorkers: 1,
     // LIMIT: a rolling restart of two replicas takes up to four minutes, most of it API servers' idle connections.

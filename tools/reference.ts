@@ -1,4 +1,5 @@
 /** The reference pages of the CRD fields and of the commands, from their definitions. `npm run generate` writes them. */
+import './with-extras.ts';
 import { Help, Option, type Argument, type Command } from 'commander';
 import { buildCommandTree } from '../src/commands/program.ts';
 import { lockFenceKind } from '../src/features/fences/api.ts';

@@ -4,26 +4,21 @@ import { addCertsCommands } from './certs/flags.ts';
 import type { CliCommand } from './cli/command.ts';
 import { createProgram } from './cli/run.ts';
 import { addCompletionCommands } from './completion/command.ts';
-import { addDiagnoseCommand } from './diagnose/flags.ts';
 import { addExplainCommand } from './explain/flags.ts';
-import { addFenceCommands } from './fence/flags.ts';
 import { addInstallCommand } from './install/flags.ts';
 import { addLintCommand } from './lint/flags.ts';
 import { addLocksCommand } from './locks/flags.ts';
-import { addPreflightCommand } from './preflight/flags.ts';
 import { addReleaseCommand } from './release/flags.ts';
 import { addRenderCommand } from './render/flags.ts';
-import { addReplayCommand } from './replay/flags.ts';
 import { addReviewCommands } from './review/flags.ts';
 import { addServeCommand } from './serve/flags.ts';
-import { addStartCommand } from './start/flags.ts';
 import { addStatusCommand } from './status/flags.ts';
 import { addSuspendCommands } from './suspend/flags.ts';
 import { addTestCommand } from './test/flags.ts';
-import { addUiCommand } from './ui/flags.ts';
 import { addUninstallCommand } from './uninstall/flags.ts';
+import { commandAdders } from './cli/seams.ts';
 
-/** The subcommands as `--help` lists them. */
+/** The subcommands as `--help` lists them. It leaves out those that the program does not have. */
 const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'Start here:': {
     install: 'Protect the locks of a cluster, or upgrade lockwarden',
@@ -92,24 +87,19 @@ export function buildCommandTree(version: string): CliCommand {
     )
     .addHelpText('after', examples);
   addServeCommand(program);
-  addStartCommand(program);
   addInstallCommand(program);
   addUninstallCommand(program);
   addStatusCommand(program);
   addSuspendCommands(program);
-  addPreflightCommand(program);
-  addReplayCommand(program);
   addLocksCommand(program);
-  addDiagnoseCommand(program);
-  addUiCommand(program);
   addExplainCommand(program);
   addReleaseCommand(program);
   addLintCommand(program);
   addTestCommand(program);
   addRenderCommand(program);
-  addFenceCommands(program);
   addReviewCommands(program);
   addCertsCommands(program);
+  for (const add of commandAdders) add(program);
   addCompletionCommands(program);
   program
     .command('version')

@@ -271,3 +271,21 @@ export type DiagnosisFact = Readonly<z.infer<typeof diagnosisFactSchema>>;
 
 /** Why a lock seems abandoned, if nothing is known of its workload. */
 export const noKnownCandidate = 'no pod is known to want it';
+
+/** A loss with its cause, as far as reports other than `diagnose` show it. Times are RFC 3339; unknown values are null. */
+export interface ExplainedLoss {
+  readonly cause: LockLossCause;
+  /** When the holder stopped leading: its last renewal, if it gave up or froze. In 1970 for a log without timestamps. */
+  readonly time: string;
+  readonly holder: string | null;
+  /** The holder's pod as `NAMESPACE/NAME`, or only the name if a log file does not tell the namespace. */
+  readonly pod: string | null;
+  /** When the lock had a leader again. */
+  readonly ledAgain: string | null;
+  readonly leaderlessMs: number | null;
+  /** Whether the lock still had no leader when it was last observed. */
+  readonly ongoing: boolean;
+  /** What was observed, in sentences. This and `advice` are for people, and their wording may change between versions. */
+  readonly evidence: readonly string[];
+  readonly advice: string;
+}

@@ -1,5 +1,6 @@
 /** Runs before each test file, also if the files share a process. */
 import './cut-off.ts';
+import '../../tools/with-extras.ts';
 import * as fc from 'fast-check';
 import { afterAll, beforeEach, vi } from 'vitest';
 import { Random } from '../simulation/random.ts';

@@ -1,4 +1,5 @@
 /** `npm run deploy`: ships the image of this checkout with crane or Docker, and runs the installer. Only `--print` writes to standard output. */
+import '../with-extras.ts';
 import { CommanderError } from 'commander';
 import { processIo } from '../../src/commands/cli/io.ts';
 import { install, printManifests } from '../../src/commands/install/install.ts';

@@ -2,6 +2,7 @@
  * Everything that users may rely on, as lines of text, made from the source. At a release, `node tools/interface/list.ts` writes
  * the list with which test/compatibility/interface.slow.test.ts compares the next version.
  */
+import '../with-extras.ts';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 

@@ -2,12 +2,12 @@
 import {
   Command,
   InvalidArgumentError,
-  Option,
   type AddHelpTextContext,
   type AddHelpTextPosition,
   type ErrorOptions,
   type Help,
   type ParseOptionsResult,
+  Option,
 } from 'commander';
 import { lockArgumentForms } from '../../core/names/kind-names.ts';
 import { mayMeanOpposite } from '../../text/input/nearest.ts';
@@ -243,4 +243,9 @@ export function failOnFlag(what: string, words: readonly string[]): Option {
   // A repeated `--fail-on` adds to the earlier values. If it replaced them, a check in CI could pass by mistake.
   const add = (text: string, before?: string): string => (before === undefined ? text : `${before},${text}`);
   return withSuggestedValues(new Option(`--fail-on <${what}>`, description), words).argParser(add);
+}
+
+/** Declares an `-A` that has no effect, for commands that show all namespaces anyway. kubectl users tend to type it. */
+export function allNamespacesFlag(): Option {
+  return new Option('-A, --all-namespaces', 'all namespaces, which is the default').conflicts('namespace');
 }

@@ -1,7 +1,6 @@
 /** The options and I/O that `lockwarden review` shares with other commands that read logs. */
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import type { AskedPeriod } from '../../inspect/logs/asked-period.ts';
-import { checkReadApiFlags } from '../../inspect/logs/read-api.ts';
 import {
   readsCluster,
   requireOneSource,
@@ -41,7 +40,6 @@ export function logSourcesOf({ since, until, ...options }: SourceFlags, io: Peri
   const { period } = parsePeriod({ since, until }, { nowMs: io.clock.wallMs(), zone: localTimeZone() });
   const sources = { ...options, namespace, lockwardenNamespace, period };
   requireOneSource(sources);
-  if (sources.live === true) checkReadApiFlags(sources);
   return sources;
 }
 

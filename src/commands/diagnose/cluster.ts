@@ -27,11 +27,11 @@ import type { LockHistory } from '../../inspect/locks/lock-history.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
 import { recordClockSkew } from '../../inspect/cluster/snapshot/clocks.ts';
 import { heartbeatLocation, readIfPermitted } from '../../inspect/cluster/reading/installation.ts';
-import { describeUnreadData } from '../../inspect/cluster/snapshot/limits.ts';
+import { describeUnreadData, demandUnknownMessage } from '../../inspect/cluster/snapshot/limits.ts';
 import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
 import { namedHolderClues } from '../../inspect/cluster/reading/holder-pods.ts';
 import type { HolderPodClues } from '../../inspect/cluster/snapshot/pods/holder.ts';
-import { demandUnknownMessage, addCandidateFacts } from '../../inspect/cluster/reading/workload-facts.ts';
+import { addCandidateFacts } from '../../inspect/cluster/reading/workload-facts.ts';
 import {
   warningIfForbidden,
   listReplicaPods,

@@ -7,7 +7,6 @@ import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { podProcessesOf } from '../../kube-client/pod-reports.ts';
 import { roleBindings } from '../../kube-client/resources.ts';
 import { parseLockRef, type LockRef, type LockState } from '../../core/lock.ts';
-import { dualLockKindOf } from '../../features/failover/dual-lock.ts';
 import { readReleaseStop } from '../../features/failover/stop.ts';
 import { suspensionPlace } from '../../webhook/judge/suspension.ts';
 import { failoverClusterRoleName } from '../../diagnosis/remedies/early-release.ts';
@@ -19,6 +18,7 @@ import { forEachConcurrently } from './for-each.ts';
 import { isReleaseDenied } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
 import type { LockLoss } from '../../symptoms/loss.ts';
+import { dualLockKindOf } from '../../core/locks/dual-lock.ts';
 
 /**
  * LIMIT: the policies of at most this many namespaces are read, because each takes nine requests. For further namespaces, the advice says

@@ -16,7 +16,6 @@ import { celWriteOf } from '../../core/rules/view.ts';
 import { overrideSettings, type Settings } from '../../core/settings.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { Interval } from '../../core/time/time.ts';
-import type { FailoverForecast } from '../../features/failover/outlook.ts';
 import { describeGap, type GapDescription, type ProtectionGap } from '../../features/protection/gaps.ts';
 import type { Protection, ProtectionState, OutageProtection } from '../../features/protection/protection.ts';
 import { suspendedSettings } from '../../webhook/judge/suspension.ts';
@@ -46,6 +45,7 @@ import { durationlessHoldersOf, type DurationlessHolders } from '../../inspect/c
 import { formatStep } from '../../text/print/advice.ts';
 import { datedByWrite, observedAtStart } from './misdated.ts';
 import { candidateRequirementsOf, type CandidateRequirements } from './requirements.ts';
+import type { FailoverForecast } from '../../policy/dead-holder.ts';
 
 /** One setting of the lock, and where its value comes from. */
 export interface ExplainedValue {

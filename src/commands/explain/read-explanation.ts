@@ -3,22 +3,25 @@ import { KubeError } from '../../kube-client/errors.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
 import { lookUpHolderProcess } from '../../inspect/cluster/reading/one-lock.ts';
-import { demandUnknownMessage } from '../../inspect/cluster/reading/workload-facts.ts';
 import { requirePolicies } from '../../inspect/cluster/reading/policies.ts';
 import {
   completeSnapshot,
   readLockDetails,
   withPodFailure,
+  withForecasts,
 } from '../../inspect/cluster/reading/read-cluster.ts';
 import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
-import { hasLeaderlessLock } from '../../inspect/cluster/reading/findings/read-findings.ts';
-import { readDualLockFaults, readFenceFaults } from './cluster-faults.ts';
+import { readDualLockFaults } from './cluster-faults.ts';
 import { lockExplanationOf, type LockExplanation } from './explanation.ts';
 import { explanationInputsIn } from './subject.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { readHolderClock } from './read-clock.ts';
 import { readHolderDetails } from '../../inspect/cluster/reading/holder-details.ts';
+import { hasLeaderlessLock } from '../../inspect/cluster/reading/leaderless.ts';
+import { demandUnknownMessage } from '../../inspect/cluster/snapshot/limits.ts';
+import { fenceFaultReaders, type FencedLock } from '../../inspect/cluster/reading/seams.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
 
 /**
  * Reads all that concerns one lock, and builds its report.
@@ -45,10 +48,12 @@ export async function readLockExplanation(
   const found = await lookUpHolderProcess(client, loader.locks, lock, reading.clock.monotonicMs());
   const effective = store.effectiveFor(lock);
   const details = await readHolderDetails(reading, lock, found, effective);
+  const holders = await withForecasts(reading, loader, store, new Map([[describeLock(lock), details]]));
   const hasFences = parts.context.fences?.has(describeLock(lock)) === true;
+  const fenced = hasFences ? { ...found, now: loader.now(), effective } : null;
   const fenceFaults = await reading.attempt(
     'whether its fences work is not known',
-    readFenceFaults(client, lock, hasFences ? { ...found, now: loader.now(), effective } : null),
+    readFenceFaults(client, lock, fenced),
   );
   const faults = [...(await readDualLockFaults(client, store, lock, found.state)), ...(fenceFaults ?? [])];
   const requester = parts.context.accounts.get(describeLock(lock)) ?? null;
@@ -56,7 +61,7 @@ export async function readLockExplanation(
   const clock = await readHolderClock(reading, read, sleep);
   const context = {
     ...parts.context,
-    holderDetails: new Map([[describeLock(lock), details]]),
+    ...holders,
     limits: [...parts.context.limits, ...reading.takeLimits()],
   };
   const snapshot = await withPodFailure(
@@ -64,4 +69,13 @@ export async function readLockExplanation(
     await completeSnapshot(reading, loader, { ...parts, context }),
   );
   return lockExplanationOf(explanationInputsIn(snapshot, lock, found, faults, clock));
+}
+
+async function readFenceFaults(
+  client: KubeClient,
+  lock: LockRef,
+  fenced: FencedLock | null,
+): Promise<readonly string[]> {
+  const [extra] = await fenceFaultReaders.load();
+  return extra?.readFenceFaults(client, lock, fenced) ?? [];
 }

@@ -4,7 +4,6 @@ import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import { releaseStep } from '../../core/step.ts';
-import { describeFailoverForecast } from '../../features/failover/outlook.ts';
 import { causesWithoutRemedy } from '../../features/protection/gaps.ts';
 import {
   protectionStates,
@@ -29,6 +28,7 @@ import {
   type ExplainedValue,
   type LockExplanation,
 } from './explanation.ts';
+import { describeFailoverForecast } from '../../policy/dead-holder.ts';
 
 export type OutputFormat = 'table' | 'wide' | DataFormat;
 

@@ -19,7 +19,6 @@ import type { LockWithHolderProcess } from '../../inspect/cluster/reading/one-lo
 import {
   currentLockoutsIn,
   isEnforcementKnown,
-  failoverIn,
   protectionIn,
   theftTargetIn,
 } from '../../inspect/cluster/rows/claims.ts';
@@ -77,7 +76,7 @@ export function explanationInputsIn(
       : { protection }),
     ...(effective && { thief: likeliestThiefOf(target, effective.settings) }),
     cause: worstGeneralProblem(causes),
-    ifHolderDies: failoverIn(snapshot, lock),
+    ifHolderDies: snapshot.context.forecastOf(snapshot, lock),
     ...(lockoutAdvice !== null && lockouts.length > 0 && { lockoutAdvice }),
     fences,
     faults: [

@@ -26,7 +26,7 @@ export async function readFencesFromFiles(
   if (fences.length === 0) throw usageError('there is no LockFence in these files');
   rejectDuplicates(files);
   const named = env['LOCKWARDEN_NAMESPACE'] ?? '';
-  warnOfLintFindings(files, named === '' ? defaultOwnNamespace : named, stderr);
+  await warnOfLintFindings(files, named === '' ? defaultOwnNamespace : named, stderr);
   return fences;
 }
 

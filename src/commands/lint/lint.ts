@@ -1,6 +1,5 @@
 /** `lockwarden lint`: reports mistakes in policies, with file and line. */
 import { usageError } from '../../runtime/errors.ts';
-import { lintFenceManifests } from '../../features/fences/lint.ts';
 import { requireEmptyExport } from '../../text/input/looks-like.ts';
 import { lint as lintFiles } from '../../inspect/policy-files/lint.ts';
 import { formatData } from '../../text/print/data.ts';
@@ -9,6 +8,7 @@ import { countWithNoun } from '../../text/print/words.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { readPolicyFiles } from '../cli/policy-files.ts';
 import { manifestsIn } from '../../text/input/manifests.ts';
+import { fenceLinters } from '../cli/seams.ts';
 
 interface LintOptions {
   /** Files or folders; `-` is standard input. */
@@ -28,7 +28,8 @@ export async function runLintCommand(options: LintOptions, io: CommandIo): Promi
     throw usageError('there is nothing to check: name files or folders, or `-` for standard input');
   const files = await readPolicyFiles(options.files, io.stdin);
   const { policies, findings: inPolicies } = lintFiles(files, options.lockwardenNamespace);
-  const { fences, findings: inFences } = lintFenceManifests(manifestsIn(files));
+  const [linter] = await fenceLinters.load();
+  const { fences = 0, findings: inFences = [] } = linter?.lintFenceManifests(manifestsIn(files)) ?? {};
   const findings = [...inPolicies, ...inFences];
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const warnings = findings.filter(({ severity }) => severity === 'warning').length;

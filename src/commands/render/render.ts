@@ -57,7 +57,7 @@ async function storeOfFiles({ files, namespace }: RenderCommandOptions, io: Comm
     );
   }
   if ([...store.policies].length === 0) requireEmptyExport(read);
-  warnOfLintFindings(read, namespace, io.stderr);
+  await warnOfLintFindings(read, namespace, io.stderr);
   for (const ref of byLabels) {
     const warning = 'selects namespaces by labels: it applies only to the Namespaces in these files';
     io.stderr.write(`lockwarden: ${printable(describePolicy(ref))} ${warning}\n`);

@@ -1,7 +1,6 @@
 import { Option } from 'commander';
 import { enforcementActions } from '../../core/reasons.ts';
-import { collectRepeatedFlag, failOnFlag, type CliCommand } from '../cli/command.ts';
-import { allNamespacesFlag } from '../cli/live-flags.ts';
+import { collectRepeatedFlag, failOnFlag, type CliCommand, allNamespacesFlag } from '../cli/command.ts';
 
 const replayHelp = `
 Examples:

@@ -78,7 +78,7 @@ async function loadPolicies(
   }
   // Policy files with only Namespaces are accepted, because that is what a cluster without policies exports.
   if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0) requireEmptyExport(files);
-  warnOfLintFindings(files, ownNamespace, stderr);
+  await warnOfLintFindings(files, ownNamespace, stderr);
   return store;
 }
 

@@ -2,11 +2,10 @@
 import { Option, type Command } from 'commander';
 import { defaultLimit } from './limit.ts';
 import { enforcementActions } from '../../core/reasons.ts';
-import { failOnFlag, lockArgumentHelp, type CliCommand } from '../cli/command.ts';
-import { allNamespacesFlag, addLiveFlags } from '../cli/live-flags.ts';
+import { failOnFlag, lockArgumentHelp, type CliCommand, allNamespacesFlag } from '../cli/command.ts';
 
 export function addReviewCommands(program: CliCommand): void {
-  const review = addLiveFlags(withSources(program.command('review')))
+  const review = withSources(program.command('review'))
     .description('Show which writes to locks were rejected, from lockwarden’s logs: who, what, why.')
     .enablePositionalOptions()
     .hook('preSubcommand', rejectLeadingFlags)
@@ -36,7 +35,7 @@ export function addReviewCommands(program: CliCommand): void {
     .addHelpText('after', reviewExamples)
     .runs(async () => (await import('./review.ts')).runReviewCommand);
 
-  addLiveFlags(withSources(review.command('show')))
+  withSources(review.command('show'))
     .description('Explain one rejection: who wrote, which rule applied, and what to do if it was wrong.')
     .argument('<uid>', 'the UID of the rejection, or its beginning; `review -o wide` lists the UIDs')
     .argument('[files...]', 'logs, or saved output of `-o json`; `-` is standard input')

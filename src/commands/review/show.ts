@@ -10,6 +10,7 @@ import { capitalised } from '../../text/print/words.ts';
 import { withCaveatsPrinted, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
 import { wrapText } from '../cli/wrap.ts';
 import type { CommandIo } from '../cli/io.ts';
+import { lossExplainers } from '../../inspect/logs/seams.ts';
 
 export interface ReviewShowOptions extends SourceFlags {
   readonly uid: string;
@@ -37,7 +38,8 @@ export async function runReviewShowCommand(options: ReviewShowOptions, io: Comma
     await locateLogSources(options, io),
     withCaveatsPrinted(io),
   );
-  const found = { ...explainRejection(rejection, ofLock, losses), ...wayOut };
+  const [explainer] = await lossExplainers.load();
+  const found = { ...explainRejection(rejection, ofLock, losses, explainer), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
   else if (output !== 'policies') io.stdout.write(formatData(found, output));
   else if (found.wayOut === 'policy') {

@@ -27,6 +27,7 @@ import { outcomesOf, type LoggedWrite } from '../../inspect/logs/outcomes.ts';
 import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 import type { LockLoss } from '../../symptoms/loss.ts';
+import type { LossExplainer } from '../../inspect/logs/seams.ts';
 
 /** The explanation of a rejection, in chapters such as Who and Evidence. `lockwarden review show -o json` prints it. */
 export interface RejectionExplanation {
@@ -46,11 +47,12 @@ export function explainRejection(
   rejection: LoggedViolation,
   entries: readonly LockLogEntry[],
   losses: readonly LockLoss[] = [],
+  explainer?: LossExplainer,
 ): RejectionExplanation {
   const { record, atMs } = rejection;
   const key = repeatKey(rejection);
   const isIncluded = entries.some((entry) => entry.kind === 'rejection' && repeatKey(entry) === key);
-  const timeline = lockTimelineOf(record, isIncluded ? entries : [...entries, rejection]);
+  const timeline = lockTimelineOf(record, isIncluded ? entries : [...entries, rejection], { explainer });
   const changes = entries.filter((entry) => entry.kind === 'change');
   const outcomes = outcomesOf(withoutFailedCreations(entries), losses);
   const held =

@@ -27,6 +27,7 @@ import {
 import { processIo } from '../cli/io.ts';
 import type { LossWithFacts } from '../../symptoms/loss-record.ts';
 import { loggedLockName } from '../../webhook/log/record.ts';
+import { lossExplainers, type LossExplainer } from '../../inspect/logs/seams.ts';
 
 export interface TimelineOptions extends SourceFlags {
   readonly lock: string;
@@ -76,11 +77,16 @@ export async function runReviewTimelineCommand(options: TimelineOptions, io = pr
       `the ${countWithNoun(newest.leftOut, 'oldest record is', 'oldest records are')} left out; give a shorter period, with --since`,
     );
   const hasPeriod = options.since !== undefined || options.until !== undefined;
-  const timeline = timelineOf(lock, { entries, losses, coverage }, hasPeriod ? sources.period : null);
+  const [explainer] = await lossExplainers.load();
+  const timeline = timelineOf(
+    lock,
+    { entries, losses, coverage, explainer },
+    hasPeriod ? sources.period : null,
+  );
   if (options.output === 'json') {
     const rereading = { filters, leftOut: newest.leftOut, log: logOfTimeline(entries, losses) };
     io.stdout.write(formatTimelineJson(timeline, coverage, rereading));
-  } else io.stdout.write(renderers[options.output](timeline, coverage, io));
+  } else io.stdout.write(renderers[options.output](timeline, coverage, io, explainer));
   return 0;
 }
 
@@ -88,12 +94,13 @@ interface LockRecords {
   readonly entries: readonly LockLogEntry[];
   readonly losses: readonly LossWithFacts[];
   readonly coverage: TimeCoverage;
+  readonly explainer: LossExplainer | undefined;
 }
 
 /** Draws the period that was asked for, or else the time around the records. */
 function timelineOf(
   lock: LoggedLockName,
-  { entries, losses, coverage }: LockRecords,
+  { entries, losses, coverage, explainer }: LockRecords,
   asked: AskedPeriod | null,
 ): LockTimeline {
   // A log whose level leaves out changes of holder is drawn anyway, because its rejections name the holder.
@@ -101,7 +108,7 @@ function timelineOf(
   // A violation that was saved without the changes of holder may lie far outside what the logs cover. The time outside is drawn as a gap.
   const isWidened = entries.some(({ total }) => total?.hasChanges === false);
   const beyond = isWidened ? subtractPeriods([{ fromMs: 0, toMs: Infinity }], [coverage]) : [];
-  const context = { losses, gaps: [...gaps, ...beyond] };
+  const context = { losses, explainer, gaps: [...gaps, ...beyond] };
   if (asked === null) return lockTimelineOf(lock, entries, context);
   const timeline = lockTimelineOf(lock, entries, { ...context, asked: coverage });
   const rejections = mergeRepeats(entries.filter((entry) => isInPeriod(entry, asked)));

@@ -2,7 +2,10 @@
 import { ownVersion } from '../../runtime/version.ts';
 import { createProgram, runProgram } from '../cli/run.ts';
 import { addServeCommand } from './flags.ts';
+import { extras } from '../../extras/list.ts';
+import { plugIntoReplica } from '../extra.ts';
 
+plugIntoReplica(extras);
 const program = createProgram(ownVersion());
 addServeCommand(program);
 program

@@ -7,6 +7,7 @@ import { createBufferedLogger } from '../../webhook/log/logger.ts';
 import { hasMissedSigterm, listenForShutdown } from '../cli/signals.ts';
 import { addFeatures } from './features.ts';
 import { Metrics } from '../../webhook/metrics/metrics.ts';
+import { replicaPlugIns } from './seams.ts';
 
 const standardOutput = 1;
 /** LIMIT: after shutdown, standard error has this long to drain before the exit is forced. The log is already flushed by then. */
@@ -15,6 +16,7 @@ const lingerMs = 250;
 /** Runs the replica. Shuts down gracefully at SIGTERM or SIGINT, and immediately at a second signal. */
 export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const config = parseServeConfig(options);
+  const extras = await replicaPlugIns.load();
   const clock = systemClock();
   const metrics = new Metrics(clock).addProcessMetrics();
   const logging = createBufferedLogger({
@@ -26,7 +28,12 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const { log } = logging;
   process.once('exit', () => logging.flush());
   try {
-    const server = new Server(config, { log, clock, metrics, addFeatures });
+    const server = new Server(config, {
+      log,
+      clock,
+      metrics,
+      addFeatures: (replica) => addFeatures(replica, extras),
+    });
     if (hasMissedSigterm()) {
       console.error('lockwarden: SIGTERM arrived while the program loaded, so the replica does not start');
       return 0;

@@ -20,3 +20,15 @@ export function addStartCommand(program: CliCommand): void {
     .addHelpText('after', startHelp)
     .runs(async () => (await import('./start.ts')).runStartCommand);
 }
+
+/** The demo runs this executable again for each of its candidates, with this hidden command. */
+export function addCandidateCommand(program: CliCommand): void {
+  program
+    .command('demo-candidate', { hidden: true })
+    .description('Run one candidate of the demo.')
+    .argument('[args...]')
+    .helpOption(false)
+    .allowUnknownOption()
+    .passThroughOptions()
+    .runs(async () => (await import('./demo/candidate.ts')).runCandidate);
+}

@@ -2,8 +2,6 @@
 import { statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import type { Webhook } from '../../kube-client/objects.ts';
-import type { LockFence } from '../../features/fences/api.ts';
-import { readFences } from '../../features/fences/parse.ts';
 import { requireNoPipe, whyFileIsUnreadable } from '../../text/input/files.ts';
 import { filesBelow, isManifestPath } from '../../text/input/folders.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
@@ -26,8 +24,9 @@ import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
 import { webhooksForPolicies } from '../../inspect/admission/webhooks.ts';
 import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-case.ts';
 import { isNamespace, kustomizationNames } from './kustomization.ts';
-import { RunFiles } from './run-files.ts';
+import type { RunFiles } from './run-files.ts';
 import { differencesFromRendered, isPolicyOrFence, withRenderAdvice } from './unrendered.ts';
+import type { TestedFence } from './seams.ts';
 
 export interface SuitePolicy {
   readonly ref: PolicyRef;
@@ -39,7 +38,7 @@ export interface Suite {
   readonly name: string;
   readonly path: string;
   readonly policies: readonly SuitePolicy[];
-  readonly fences: readonly LockFence[];
+  readonly fences: readonly TestedFence[];
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly tests: readonly Test[];
   readonly store: PolicyStore;
@@ -68,7 +67,7 @@ const firstLine = { line: 1, column: 1 };
  * Parses a suite's text. Reads policy files relative to `path`. Never throws: any text gives either a suite or at least one error with its
  * position.
  */
-export function readSuite(path: string, text: string, run = new RunFiles()): SuiteParseResult {
+export function readSuite(path: string, text: string, run: RunFiles): SuiteParseResult {
   const invalid = (faults: readonly YamlFault[]): SuiteParseResult => failure(inFile(path, faults), [path]);
   const yaml = readYaml(text);
   if ('faults' in yaml) return invalid(yaml.faults);
@@ -110,7 +109,7 @@ class SuiteReader {
   readonly #faults: FileFault[] = [];
   readonly #reported = new Set<string>();
   readonly #policies: Policy[] = [];
-  readonly #fences: LockFence[] = [];
+  readonly #fences: TestedFence[] = [];
   readonly #warnings: FileFault[] = [];
   /** The objects of each file that was read. */
   readonly #manifests = new Map<string, readonly Manifest[]>();
@@ -187,7 +186,7 @@ class SuiteReader {
   /** Adds what `lint` finds as warnings. Only a name that is given twice is an error, because a cluster would lose one of the two. */
   #lint(): void {
     const manifests = [...[...this.#manifests.values()].flat(), ...this.#inline];
-    for (const finding of this.#run.once(lintInSuite, manifests, this.#sourcesKey())) {
+    for (const finding of this.#run.once(lintInSuite, { manifests, run: this.#run }, this.#sourcesKey())) {
       const { file, line, column, rule } = finding;
       // Inline policies are never applied as they are, and to test a floor they must go below it.
       if (file === this.#path && ['MissingScope', 'BelowFloor'].includes(rule)) continue;
@@ -279,8 +278,9 @@ class SuiteReader {
     }
     this.#manifests.set(file.name, read.manifests);
     const policies = read.manifests.filter(isPolicy);
-    const found = this.#run.once(readFences, file);
-    const fences = 'fences' in found ? found.fences : [];
+    const fences = this.#run.fenceReaders.flatMap((each) =>
+      this.#run.once(each.readTestedFences, read.manifests, file),
+    );
     if (policies.length + fences.length === 0 && !read.manifests.some(isNamespace))
       this.#faults.push({ ...firstLine, file: file.name, message: 'there is no policy in it' });
     for (const { manifest, parsed } of fences) {
@@ -349,11 +349,15 @@ function readPolicyInSuite(manifest: Manifest): ReturnType<typeof readPolicy> {
   return { policy, remarks: [...remarks] };
 }
 
-function lintInSuite(manifests: readonly Manifest[]): ReturnType<typeof lintManifests> {
-  return lintManifests(manifests, {
-    ownNamespace: offlineOwnNamespace,
-    defaultNamespace: defaultTestNamespace,
-  });
+function lintInSuite({
+  manifests,
+  run,
+}: {
+  readonly manifests: readonly Manifest[];
+  readonly run: RunFiles;
+}): ReturnType<typeof lintManifests> {
+  const namespaces = { ownNamespace: offlineOwnNamespace, defaultNamespace: defaultTestNamespace };
+  return lintManifests(manifests, namespaces, run.fenceReaders);
 }
 
 function isKustomization(path: string): boolean {

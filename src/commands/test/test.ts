@@ -20,6 +20,7 @@ import { createTextStyler, supportsColour } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { abortOnSignal } from '../cli/signals.ts';
 import type { CommandIo } from '../cli/io.ts';
+import { fenceReaders } from './seams.ts';
 
 const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf };
 
@@ -140,7 +141,7 @@ async function readSuites(
     printed.add(line);
   };
   const warn = (message: string): void => printOnce(`lockwarden: ${message}`);
-  const run = new RunFiles();
+  const run = new RunFiles(await fenceReaders.load());
   const valid: Suite[] = [];
   const invalid: SuiteResult[] = [];
   const found = paths.flatMap((each) => findSuites(each, warn));

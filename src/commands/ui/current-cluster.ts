@@ -5,7 +5,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { MonotonicMs } from '../../core/time/time.ts';
 import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
-import { readFindingEvidence } from '../../inspect/cluster/reading/findings/read-findings.ts';
 import {
   markHealthUnread,
   readSwitches,
@@ -17,6 +16,7 @@ import {
   readLockContext,
   withPodFailure,
   type LoadedSnapshot,
+  readFindings,
 } from '../../inspect/cluster/reading/read-cluster.ts';
 import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { WatchedCluster } from '../../inspect/cluster/reading/watched-cluster.ts';
@@ -82,7 +82,7 @@ export class CurrentCluster {
     });
     this.#context = this.#part(context, readAt, (reading) => readLockContext(reading, loader));
     this.#findings = this.#part(findings, readAt, (reading) =>
-      readFindingEvidence(reading, loader, this.#settings.value.policies, { isThorough: true }),
+      readFindings(reading, loader, this.#settings.value.policies, { isThorough: true }),
     );
   }
 

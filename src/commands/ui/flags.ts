@@ -1,5 +1,4 @@
-import type { CliCommand } from '../cli/command.ts';
-import { allNamespacesFlag, addLiveFlags } from '../cli/live-flags.ts';
+import { type CliCommand, allNamespacesFlag } from '../cli/command.ts';
 
 const uiHelp = `
 Examples:
@@ -16,7 +15,9 @@ Exit codes:
   2  wrong usage`;
 
 export function addUiCommand(program: CliCommand): void {
-  addLiveFlags(program.command('ui').clusterFlags())
+  program
+    .command('ui')
+    .clusterFlags()
     .description('Show all locks on a live page: holders, handovers, gaps and rejections.')
     .argument('[files...]', 'log files to read instead of the logs of lockwarden’s pods')
     .option('-n, --namespace <name>', 'show one namespace; by default all')

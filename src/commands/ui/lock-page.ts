@@ -17,6 +17,7 @@ import { renderEarlierLink, renderFrame, renderNotes } from './frame.ts';
 import { holderLabel, protectionLabel, type ShownLock, type UiPageContent } from './live-locks.ts';
 import { leadsSinceMs, periodToDraw, timelineToDraw, timeWindowStartMs } from './period.ts';
 import { parseQuery, pathOf, rootFrom, urlOf, type Query } from './query.ts';
+import { lossExplainer } from '../../extras/diagnosis/timeline-losses.ts';
 
 /** LIMIT: a lock's page lists this many rejections at a time, so that its updates stay small. */
 const pageLength = 100;
@@ -165,7 +166,7 @@ function rejectionPager(
 
 function rejectionStory(rejection: LoggedViolation, { entries, observed = [] }: ShownLock): string {
   const losses = observed.map(({ loss }) => loss);
-  const { chapters } = explainRejection(rejection, entries, losses);
+  const { chapters } = explainRejection(rejection, entries, losses, lossExplainer);
   const definitions = chapters.map(({ title, sentences, lines = [] }) => {
     // Only the first sentence about the rule is shown. The rest quotes docs/reference/rules.md and repeats earlier sections.
     const text =

@@ -4,6 +4,7 @@ import { spanningPeriodOf, subtractPeriods, type TimePeriod } from '../../featur
 import { formatMoment } from '../review/drawing/html-text.ts';
 import { uiHistoryMs } from './followed-logs.ts';
 import { protectionLabel, rowLabels, type ShownLock, type UiPageContent } from './live-locks.ts';
+import { lossExplainer } from '../../extras/diagnosis/timeline-losses.ts';
 
 /** The time windows that the user can choose, by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
@@ -123,6 +124,7 @@ export function timelineToDraw(
     ...(lock.isUnread !== true && { now }),
     losses: observed,
     gaps,
+    explainer: lossExplainer,
   });
   const spans = timeline.spans.filter(({ kind }, index) => index > 0 || kind !== 'unknown');
   return { ...timeline, spans, ...period };

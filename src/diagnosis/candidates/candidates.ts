@@ -2,7 +2,6 @@
  * Finds the pods that compete for each lock: past and present holders, pods whose requests failed, pods whose logs show them waiting, and
  * the other pods of their workloads. Pure.
  */
-import type { Pod } from '../../kube-client/objects.ts';
 import { parseLockRef } from '../../core/lock.ts';
 import { containsNodeName } from '../../core/holder/pod-names.ts';
 import { withCandidate, type CandidatePod } from '../../history/candidates.ts';

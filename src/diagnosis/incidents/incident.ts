@@ -25,33 +25,19 @@ import { describeLossEvidence, formatDiagnosisDuration } from '../causes/sentenc
 import { isUndated, roundingMs } from '../evidence/timing.ts';
 import { withLaterRejections } from '../causes/vacancy.ts';
 import { TimeSortedList } from '../../runtime/time-sorted-list.ts';
-import type { DiagnosisFact, LockLoss, LockLossCause } from '../../symptoms/loss.ts';
+import type { DiagnosisFact, LockLoss, LockLossCause, ExplainedLoss } from '../../symptoms/loss.ts';
 
 /** An element of `incidents` in the JSON output of `diagnose`. Times are RFC 3339; unknown values are null. */
-export interface LockLossIncident {
+export interface LockLossIncident extends ExplainedLoss {
   /** The lock as `lease/NAMESPACE/NAME`, with `?` for any part that the candidate's log does not name. */
   readonly lock: string;
-  readonly cause: LockLossCause;
-  /** When the holder stopped leading: its last renewal, if it gave up or froze. In 1970 for a log without timestamps. */
-  readonly time: string;
-  readonly holder: string | null;
-  /** The holder's pod as `NAMESPACE/NAME`, or only the name if a log file does not tell the namespace. */
-  readonly pod: string | null;
   readonly nextHolder: string | null;
-  /** When the lock had a leader again. */
-  readonly ledAgain: string | null;
   /** The time of a candidate's last failed or rejected request. */
   readonly failedUntil: string | null;
-  readonly leaderlessMs: number | null;
-  /** Whether the lock still had no leader when it was last observed. */
-  readonly ongoing: boolean;
   /** Why no workload needs the lock any more, such as "the workload NAME is gone". */
   readonly abandoned?: string;
   /** A label that incidents with a common cause share. It names an outage, a node, a webhook, a coordinated election, or else the lock. */
   readonly group: string;
-  /** What was observed, in sentences. This and `advice` are for people, and their wording may change between versions. */
-  readonly evidence: readonly string[];
-  readonly advice: string;
   /** How to prevent such an incident: `durations` (`leaseMs`, `renewDeadlineMs`, `retryPeriodMs`), and `steps` (`text`, `command`). */
   readonly remedy: LockLossRemedy | null;
 }

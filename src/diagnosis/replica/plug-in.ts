@@ -1,8 +1,6 @@
 import type { LockRef } from '../../core/lock.ts';
 import type { Replica } from '../../webhook/feature.ts';
 import { createEventRecorder } from '../../webhook/replica/events.ts';
-import type { BypassMonitor } from '../../features/bypasses/replica/bypass-check.ts';
-import type { SummaryWriter } from '../../features/summary/replica/writer.ts';
 import { LockLossInvestigator } from './investigator.ts';
 import { RenewalTracker } from './renewal-tracker.ts';
 import { LockLossReporter } from './reporter.ts';
@@ -13,9 +11,10 @@ import { SharedIdentityReporter } from './warnings/shared-identities.ts';
 import { RivalWorkloadReporter } from './warnings/two-workloads.ts';
 import type { TrackedLock } from './tracked-lock.ts';
 import type { LockLoss } from '../../symptoms/loss.ts';
+import type { ProductFeatures } from '../../commands/serve/seams.ts';
 
 /** Adds the diagnosis to a replica: the investigation of lost locks, the warnings about unhealthy ones, and their metrics. */
-export function addDiagnosis(replica: Replica, bypasses: BypassMonitor, summary: SummaryWriter): void {
+export function plugIn(replica: Replica, { bypasses, summary }: ProductFeatures): void {
   const { context, lockEvents, add } = replica;
   const isTested = (lock: LockRef): boolean => replica.tested.has(lock);
   const renewals = new RenewalTracker({ ...context, isTested });

@@ -11,9 +11,9 @@ import {
 } from '../../core/holder/process.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { dualLockMessage } from './dual-lock.ts';
-import { slowRhythmMessage, type FenceCheckResult } from './plan.ts';
+import { slowRhythmMessage, type FenceCheckResult, dualLockMessage } from './plan.ts';
 import { leastSilenceMs } from './rhythm.ts';
+import type { FailoverForecast } from '../../policy/dead-holder.ts';
 
 export interface FailoverForecastInput {
   readonly kind: LockKind;
@@ -30,12 +30,6 @@ export interface FailoverForecastInput {
   readonly fencing?: FenceCheckResult | null;
   /** One of the holder's recent gaps between renewals was at least this long. */
   readonly gapMs?: number;
-}
-
-/** What would happen to a lock if its holder died now, with the reason as a clause for people. */
-export interface FailoverForecast {
-  readonly action: DeadHolderSettings['action'];
-  readonly why: string;
 }
 
 /**
@@ -118,15 +112,4 @@ const clockRemarks = {
 
 function waits(why: string): FailoverForecast {
   return { action: 'Wait', why };
-}
-
-const consequences: Readonly<Record<DeadHolderSettings['action'], string>> = {
-  Wait: 'its lease expires',
-  Record: 'its lease expires, and the log says when the lock could have been released',
-  Release: 'the lock is released',
-  ReleaseSilent: 'the lock is released',
-};
-
-export function describeFailoverForecast({ action, why }: FailoverForecast): string {
-  return `If its holder died now, ${consequences[action]}: ${why}.`;
 }

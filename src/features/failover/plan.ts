@@ -14,6 +14,7 @@ import {
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { provenSilenceMs, type ReadChain } from './read-chain.ts';
 import { renewalDeadlinesOf, podWatchStartsAt, type RenewalDeadlines, type RenewalRhythm } from './rhythm.ts';
+import type { LockKind } from '../../core/lock.ts';
 
 /** Whether a fence would reject the writes of the holder's pod after it has lost the lock; if not, why. */
 export type FenceCheckResult = { readonly rejects: true } | { readonly rejects: false; readonly why: string };
@@ -166,4 +167,8 @@ function planBySilence(
 
 function wait(until: number, inquiries: readonly Inquiry[] = [], why: string | null = null): Wait {
   return { kind: 'wait', until, inquiries, why: why === '' ? null : why };
+}
+
+export function dualLockMessage(olderKind: LockKind): string {
+  return `its holder also holds the ${olderKind} lock of the same name, and only Leases are released early`;
 }

@@ -9,7 +9,7 @@ import { needsReload, type StoredPolicy } from '../../policy/group.ts';
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { leasesOnlyReason } from '../../policy/leases-only.ts';
 import { describeFault } from '../../policy/policy.ts';
-import type { FailoverForecast } from '../failover/outlook.ts';
+import type { FailoverForecast } from '../../policy/dead-holder.ts';
 
 export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;

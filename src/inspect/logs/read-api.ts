@@ -41,7 +41,7 @@ export function checkReadApiFlags({
   tokenFile,
   server,
   readPort,
-}: LogSession['options']): void {
+}: Partial<LogSession['options']>): void {
   if (serviceAccount === undefined && tokenFile === undefined)
     throw usageError('--live needs a token: give --service-account NAME (with -n), or --token-file');
   if (server !== undefined) parseServer(server);

@@ -10,7 +10,6 @@ import { countWithNoun } from '../../text/print/words.ts';
 import type { LogCollector } from './collector.ts';
 import { LogPeriods } from './periods.ts';
 import { podLogSource } from './pod-logs.ts';
-import { readApiSource } from './read-api.ts';
 import {
   LogSession,
   type LogReaderIo,
@@ -19,6 +18,7 @@ import {
   type ReplicaSource,
 } from './source.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
+import { liveSources } from './seams.ts';
 
 /** LIMIT: how often a followed file is polled. Users do not notice this delay. */
 const tailEveryMs = 250;
@@ -40,7 +40,7 @@ export class NoReplicasError extends LockwardenError {
  */
 export async function readLogs(session: LogSession, collector: LogCollector): Promise<void> {
   const { signal } = new AbortController();
-  const source = replicaSourceOf(session, collector);
+  const source = await replicaSourceOf(session, collector);
   if (source) {
     const replicas = await source.find(signal);
     if (replicas.length === 0) throw new NoReplicasError(source);
@@ -61,7 +61,7 @@ export async function followLogs(
   { withSummary } = { withSummary: true },
 ): Promise<void> {
   const session = new LogSession(options, io);
-  const source = replicaSourceOf(session, collector);
+  const source = await replicaSourceOf(session, collector);
   const followFile = (file: string) =>
     collector.addLog(streamLogAsUtf8(file, file === '-' ? io.stdin(until) : tail(file, io, until)));
   const followCluster = async (cluster: ReplicaSource): Promise<void> => {
@@ -74,8 +74,9 @@ export async function followLogs(
   warnOfDamage(collector, io);
 }
 
-function replicaSourceOf(session: LogSession, collector: LogCollector): ReplicaSource | null {
-  if (session.options.live) return readApiSource(session, collector);
+async function replicaSourceOf(session: LogSession, collector: LogCollector): Promise<ReplicaSource | null> {
+  const [extra] = session.options.live ? await liveSources.load() : [];
+  if (extra !== undefined) return extra.liveSource(session, collector);
   return session.options.cluster ? podLogSource(session, collector) : null;
 }
 

@@ -2,9 +2,6 @@
  * Draws from logs who held a lock when. Changes of holder give the starts and ends, and a rejection shows the holder at that moment. A lock
  * keeps naming a dead holder, so the times without a leader come from the replicas' incidents. Time without evidence is marked unknown.
  */
-import { emptyEvidence } from '../../diagnosis/evidence/evidence.ts';
-import { addLossEvidence } from '../../diagnosis/incidents/incident-record.ts';
-import { diagnoseLockLosses, type LockLossIncident } from '../../diagnosis/incidents/incident.ts';
 import { clipPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
 import {
   parseLoggedHolderChange,
@@ -12,12 +9,12 @@ import {
   type LoggedLockName,
   type LoggedViolation,
 } from './entry.ts';
-import { addStoredChanges, addToEvidence } from './log-evidence.ts';
 import { concurrentMs, outcomesOf } from './outcomes.ts';
 import { mergeRepeats } from './rejections.ts';
 import { isChangeLogged, sightingsOf, withoutFailedCreations, type HolderSighting } from './sightings.ts';
-import type { LockLossCause } from '../../symptoms/loss.ts';
+import type { LockLossCause, ExplainedLoss } from '../../symptoms/loss.ts';
 import type { LossWithFacts } from '../../symptoms/loss-record.ts';
+import type { LossExplainer } from './seams.ts';
 
 export interface TimelineSpan extends TimePeriod {
   /** `unknown`: the time was not seen, or the holder changed and the change is not in the logs. */
@@ -40,7 +37,7 @@ export interface LockTimeline extends TimePeriod {
   /** The spans in order, and without holes. */
   readonly spans: readonly TimelineSpan[];
   readonly rejections: readonly LoggedViolation[];
-  readonly incidents: readonly LockLossIncident[];
+  readonly incidents: readonly ExplainedLoss[];
 }
 
 /** What the lock object says at present, as opposed to the logs. */
@@ -59,6 +56,8 @@ interface TimelineContext {
   readonly now?: CurrentHolder | undefined;
   readonly losses?: Losses | undefined;
   readonly gaps?: readonly TimePeriod[] | undefined;
+  /** Without it, the timeline shows no time in which a lock still named a dead holder. */
+  readonly explainer?: LossExplainer | undefined;
 }
 
 /**
@@ -68,10 +67,10 @@ interface TimelineContext {
 export function lockTimelineOf(
   lock: LoggedLockName,
   entries: Entries,
-  { asked, now, losses = [], gaps = [] }: TimelineContext = {},
+  { asked, now, losses = [], gaps = [], explainer }: TimelineContext = {},
 ): LockTimeline {
   const stored = withoutFailedCreations(entries);
-  const incidents = diagnose(stored, losses, now);
+  const incidents = explainer?.explainLosses(stored, losses, now?.holder) ?? [];
   const known = withUnloggedChanges(lock, stored, losses);
   const vacancies = incidents.flatMap((each) => vacancyOf(each, known) ?? []);
   const period =
@@ -110,15 +109,6 @@ export function lockTimelineOf(
     rejections: mergeRepeats(entries),
     incidents: incidents.filter(({ time, ledAgain }) => Date.parse(ledAgain ?? time) >= fromMs),
   };
-}
-
-/** Diagnoses the lock's losses, apart from orderly handovers. */
-function diagnose(entries: Entries, losses: Losses, now?: CurrentHolder): readonly LockLossIncident[] {
-  const evidence = emptyEvidence();
-  for (const entry of entries) addToEvidence(evidence, entry);
-  for (const loss of losses) addLossEvidence(evidence, loss);
-  addStoredChanges(evidence, entries, now?.holder);
-  return diagnoseLockLosses(evidence).incidents.filter(({ cause }) => cause !== 'Released');
 }
 
 /**
@@ -216,7 +206,7 @@ function withUnknownGaps(spans: readonly TimelineSpan[], gaps: readonly TimePeri
 }
 
 /** The time without a leader after an incident. */
-function vacancyOf(incident: LockLossIncident, entries: Entries): TimelineSpan | null {
+function vacancyOf(incident: ExplainedLoss, entries: Entries): TimelineSpan | null {
   const { time, holder, leaderlessMs, cause, ongoing } = incident;
   if (!leaderlessMs) return null;
   const renewedMs = Date.parse(time);

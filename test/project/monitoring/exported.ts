@@ -2,7 +2,6 @@
 import { pino } from 'pino';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import { addFeatures } from '../../../src/commands/serve/features.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { timerSleep } from '../../../src/runtime/ports.ts';
 import { createHealthServer } from '../../../src/webhook/https/health.ts';
@@ -10,6 +9,7 @@ import { parseServeConfig } from '../../../src/webhook/replica/config.ts';
 import { createHttpsListener } from '../../../src/webhook/replica/platform.ts';
 import { Server } from '../../../src/webhook/server.ts';
 import { Metrics } from '../../../src/webhook/metrics/metrics.ts';
+import { addAllFeatures } from '../../support/features.ts';
 
 export interface Exported {
   readonly name: string;
@@ -40,7 +40,13 @@ export async function exported(): Promise<readonly Exported[]> {
     logLevel: 'info',
   });
   // Features add their metrics when they plug in. The replica is never started.
-  new Server(config, { log: pino({ enabled: false }), clock, metrics, platform, addFeatures });
+  new Server(config, {
+    log: pino({ enabled: false }),
+    clock,
+    metrics,
+    platform,
+    addFeatures: addAllFeatures,
+  });
   const found: Exported[] = [];
   for (const metric of registry.getMetricsAsArray()) {
     // NB: the Prometheus client's types leave the names of labels out.

@@ -5,7 +5,9 @@ import { basename, dirname, join } from 'node:path';
 import { monotonicMs, type MonotonicMs } from '../../../src/core/time/time.ts';
 import { runSuiteOffline } from '../../../src/commands/test/offline/run.ts';
 import type { TestResult } from '../../../src/commands/test/result.ts';
-import { readSuite, type Suite } from '../../../src/commands/test/suite.ts';
+import { readSuite as readSuiteInRun, type Suite } from '../../../src/commands/test/suite.ts';
+import { fenceReaders } from '../../../src/commands/test/seams.ts';
+import { RunFiles } from '../../../src/commands/test/run-files.ts';
 
 export const header = 'apiVersion: lockwarden.dev/v1alpha1\nkind: LockTest\n';
 export const clock = { monotonicMs: (): MonotonicMs => monotonicMs(0) };
@@ -59,4 +61,15 @@ tests:
     lock: { ${lock} }
     steps: [${items.join(', ')}]
 `;
+}
+
+const readers = await fenceReaders.load();
+
+/** Reads a suite as a run of its own would. */
+export function readSuite(
+  path: string,
+  text: string,
+  run = new RunFiles(readers),
+): ReturnType<typeof readSuiteInRun> {
+  return readSuiteInRun(path, text, run);
 }

@@ -7,7 +7,6 @@ import { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { adviseFor } from '../../../src/commands/cli/advice.ts';
 import { wrapText } from '../../../src/commands/cli/wrap.ts';
-import { main } from '../../../src/commands/main.ts';
 import { buildCommandTree } from '../../../src/commands/program.ts';
 import { serveUi } from '../../../src/commands/ui/server.ts';
 import { formatStep, inlineStep, setAdviceTarget, shellStep } from '../../../src/text/print/advice.ts';
@@ -17,6 +16,7 @@ import { fakeIo, sources } from '../../support/commands/review.ts';
 import { afterRollout, clockAtT0, install, row, violationLine } from './review/support/installation.ts';
 import { clusterPerTest } from '../../support/inspect/cluster.ts';
 import { ownWebhookConfigurationApiPath } from '../../support/paths.ts';
+import { main } from '../../support/commands/main.ts';
 
 const subcommandsOf = (parent: Command): readonly (readonly [string, Command])[] =>
   parent.commands.flatMap((each) => [

@@ -3,8 +3,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { CliCommand } from '../../../src/commands/cli/command.ts';
 import { buildCommandTree } from '../../../src/commands/program.ts';
-import { main } from '../../../src/commands/main.ts';
 import { clusterPerTest, type Cluster } from '../../support/inspect/cluster.ts';
+import { main } from '../../support/commands/main.ts';
 
 function commandsOf(command: CliCommand): readonly CliCommand[] {
   return [command, ...command.commands.filter((each) => each instanceof CliCommand).flatMap(commandsOf)];

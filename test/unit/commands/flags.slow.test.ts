@@ -1,10 +1,10 @@
 /** Flags behave alike. These tests walk the tree of commands, so they also hold for a new flag. */
 import type { Command } from 'commander';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { main } from '../../../src/commands/main.ts';
 import { buildCommandTree } from '../../../src/commands/program.ts';
 import { parseDurationFlagMs } from '../../../src/policy/duration.ts';
 import { temporaryFiles } from '../../support/commands/files.ts';
+import { main } from '../../support/commands/main.ts';
 
 // A replica would end the process, so it only checks its flags here.
 vi.mock('../../../src/commands/serve/serve.ts', async () => {

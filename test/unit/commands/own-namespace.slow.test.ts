@@ -4,9 +4,9 @@ import { objectPath } from '../../../src/kube-client/paths.ts';
 import * as own from '../../../src/inspect/cluster/reading/own-namespace.ts';
 import type { CliCommand } from '../../../src/commands/cli/command.ts';
 import { ownNamespaceOf, type OwnNamespaceFlags } from '../../../src/commands/cli/own-namespace.ts';
-import { main } from '../../../src/commands/main.ts';
 import { buildCommandTree } from '../../../src/commands/program.ts';
 import { clusterPerTest, type Cluster } from '../../support/inspect/cluster.ts';
+import { main } from '../../support/commands/main.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { CliCommand } from '../../../src/commands/cli/command.ts';
 import { buildCommandTree } from '../../../src/commands/program.ts';
 import { findingCodes } from '../../../src/inspect/locks/finding-codes.ts';
-import { main } from '../../../src/commands/main.ts';
+import { main } from '../../support/commands/main.ts';
 
 /** `given` is what the command's action would receive, or null if none would run. */
 async function parse(...args: string[]): Promise<{ given: object | null; text: string; error: unknown }> {

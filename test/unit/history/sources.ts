@@ -14,6 +14,7 @@ import { watchedWriteOf } from '../../../src/history/watched-write.ts';
 import type { TermChange } from '../../../src/history/change.ts';
 import { nextHistory, emptyHistory } from '../../../src/history/history.ts';
 import type { Fields, Request } from './story.ts';
+import { lossExplainer } from '../../../src/extras/diagnosis/timeline-losses.ts';
 
 export interface AuditPolicy {
   readonly level: 'RequestResponse' | 'Metadata';
@@ -119,7 +120,7 @@ export function changesHolder({ code, before, after }: Request): boolean {
 /** lockwarden logs changes of holder and rejections, and no renewals. */
 export function loggedSpans(requests: readonly Request[]): readonly TimelineSpan[] {
   const entries = requests.flatMap((each) => logEntryOf(each) ?? []);
-  return entries.length === 0 ? [] : lockTimelineOf(lock, entries).spans;
+  return entries.length === 0 ? [] : lockTimelineOf(lock, entries, { explainer: lossExplainer }).spans;
 }
 
 function logEntryOf(request: Request): LockLogEntry | null {

@@ -1,7 +1,6 @@
 import { Readable } from 'node:stream';
 import { setImmediate as settle } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { addFeatures } from '../../../src/commands/serve/features.ts';
 import { BypassMonitor } from '../../../src/features/bypasses/replica/bypass-check.ts';
 import { LockLossInvestigator } from '../../../src/diagnosis/replica/investigator.ts';
 import { LockoutReporter } from '../../../src/features/lockouts/replica/reporter.ts';
@@ -16,6 +15,7 @@ import type { Parts, Replica } from '../../../src/webhook/feature.ts';
 import { files, read } from '../../project/style/tree.ts';
 import { metricOf } from '../../support/webhook/replica-context.ts';
 import { configuration, leaseHeldBy, start, theft } from './plugged-server.ts';
+import { addAllFeatures } from '../../support/features.ts';
 
 describe('a feature that fails', () => {
   const lock = { kind: 'Lease', namespace: 'apps', name: 'controller' } as const;
@@ -138,7 +138,7 @@ describe('a feature that fails', () => {
   ])('leaves a gap only in the reports that need %s', async (feature, spy, violations, incidents) => {
     const broken = spy().mockImplementation(throws);
     onTestFinished(() => broken.mockRestore());
-    const { cluster, context, server, review, failureLines } = await start(addFeatures);
+    const { cluster, context, server, review, failureLines } = await start(addAllFeatures);
     const atMs = context.nowMs();
     expect(await review(theft)).toMatchObject({ allowed: false });
     await server.stop();
@@ -161,7 +161,7 @@ describe('a feature that fails', () => {
     let roster!: Replica['roster'];
     const { pass, failureLines } = await start((replica) => {
       ({ roster } = replica);
-      addFeatures(replica);
+      addAllFeatures(replica);
     });
     const living = vi.spyOn(roster, 'living').mockImplementation(throws);
     await pass(2);

@@ -11,7 +11,7 @@ import { failure, kubeconfigText, type Asked } from '../../support/kube-client/f
 import { context, logger, server, standalone, renewFixture } from './fixture.ts';
 import { testConfig } from '../../support/webhook/replica-context.ts';
 import { patience } from '../../support/patience.ts';
-import { addFeatures } from '../../../src/commands/serve/features.ts';
+import { addAllFeatures } from '../../support/features.ts';
 
 beforeEach(renewFixture);
 
@@ -21,7 +21,7 @@ async function createReplica(ports = {}): Promise<Server> {
   onTestFinished(() => rm(folder, { recursive: true }));
   await writeFile(kubeconfig, kubeconfigText(server.url));
   const config = testConfig({ ...standalone, ...ports, kubeconfig });
-  return new Server(config, { log: context.logger, clock: systemClock(), addFeatures });
+  return new Server(config, { log: context.logger, clock: systemClock(), addFeatures: addAllFeatures });
 }
 
 /** Answers requests until the first to which `answer` says false; that one is left without an answer. */

@@ -13,7 +13,6 @@ import { printable } from '../../../text/print/text.ts';
 import { padToWidth, textWidth, truncateMiddle } from '../../../text/print/width.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { describeCoverage, type TimeCoverage } from '../../../features/summary/coverage.ts';
-import { formatIncidents } from '../../output/incident-text.ts';
 import { lockDisplayName } from '../../../inspect/logs/entry.ts';
 import { outcomeLabels, outcomeColors, shortUsername } from '../../../inspect/logs/rejections.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
@@ -29,6 +28,7 @@ import {
 } from './layout.ts';
 import type { CommandIo } from '../../cli/io.ts';
 import { loggedLockName } from '../../../webhook/log/record.ts';
+import type { LossExplainer } from '../../../inspect/logs/seams.ts';
 
 const unicode = {
   held: '█',
@@ -56,7 +56,9 @@ export function renderTimelineText(
   timeline: LockTimeline,
   coverage: TimeCoverage,
   { stdout, env }: CommandIo,
+  explainer?: LossExplainer,
 ): string {
+  const losses = explainer?.formatLosses(timeline.incidents, supportsColour(stdout, env)) ?? [];
   const width = Math.max(widthMin, Math.min(widthMax, stdout.columns ?? 100));
   const paint = createTextStyler(supportsColour(stdout, env));
   // SOURCE: POSIX says that the first of LC_ALL, LC_CTYPE and LANG that is set and not empty determines the character encoding.
@@ -65,7 +67,7 @@ export function renderTimelineText(
     paint('bold', `${lockDisplayName(timeline.lock)}: ${timelineSummaryOf(timeline)}`),
     `\nDrawn: ${formatRfc3339Seconds(timeline.fromMs)} to ${formatRfc3339Seconds(timeline.toMs)} (UTC)`,
     ...chart(timeline, { width, isUtf8, isPiped: terminalWidthOrInfinity(stdout) === Infinity }, paint),
-    `\n${[tables(timeline, terminalWidthOrInfinity(stdout)), ...formatIncidents(timeline.incidents, supportsColour(stdout, env))].join('\n\n')}\n`,
+    `\n${[tables(timeline, terminalWidthOrInfinity(stdout)), ...losses].join('\n\n')}\n`,
     ...describeCoverage(coverage),
     `This is drawn from logs alone. For what the cluster has kept besides: ${shellStep`lockwarden diagnose ${loggedLockName(timeline.lock)}`}\n`,
   ].join('\n');

@@ -35,7 +35,7 @@ const flags = {
 };
 
 /** Takes part in the election, and resolves to the exit code: 0 after SIGTERM, and 1 after losing the lock. */
-export async function runCandidate(args: readonly string[]): Promise<number> {
+export async function runCandidate({ args }: { readonly args: readonly string[] }): Promise<number> {
   const { values } = parseArgs({ args, options: flags });
   const { namespace, name, identity } = values;
   const report: Report = (event, details) =>

@@ -82,7 +82,7 @@ export function lockwardenCommandLine(): readonly [string, ...string[]] {
   return isSea() ? [process.execPath] : [process.execPath, packageFilePath('bin/lockwarden.js')];
 }
 
-/** The command that runs a candidate, which is lockwarden itself (see main.ts). */
+/** The command that runs a candidate, which is lockwarden itself (see ../flags.ts). */
 function candidateProgram(): Pick<CandidateOptions, 'binary' | 'command'> {
   const [binary, ...script] = lockwardenCommandLine();
   return { binary, command: [...script, 'demo-candidate'] };

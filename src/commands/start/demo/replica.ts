@@ -29,6 +29,7 @@ import {
 import type { DemoLog } from './demo-log.ts';
 import { deploymentName } from './installation.ts';
 import { addFeatures } from '../../serve/features.ts';
+import { replicaPlugIns } from '../../serve/seams.ts';
 
 interface ReplicaOptions {
   readonly plane: ControlPlane;
@@ -79,7 +80,13 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
   await reportPodRunning(admin, pod.name, { namespace, container: deploymentName });
   const config = configOf(pod, kubeconfig);
   const platform = withoutHealthPort(notingFailures(createNodeJsPlatform(config), demoLog));
-  const server = new Server(config, { log: demoLog.log, clock, addFeatures, platform });
+  const extras = await replicaPlugIns.load();
+  const server = new Server(config, {
+    log: demoLog.log,
+    clock,
+    platform,
+    addFeatures: (replica) => addFeatures(replica, extras),
+  });
   const untilUnwanted = async (): Promise<void> => {
     while (!signal.aborted) {
       if ((await find(admin, place)) === null) return;

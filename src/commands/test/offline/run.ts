@@ -10,6 +10,7 @@ import { testResultOf, type SuiteResult, type TestResult } from '../result.ts';
 import type { Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
 import { OfflineCluster, type TimingVariation } from './cluster.ts';
+import { earlyReleaseModels } from '../seams.ts';
 
 /** LIMIT: the latency of a busy cluster, including retries. */
 const latencyMs = 250;
@@ -93,11 +94,13 @@ async function isStable(test: Test, suite: Suite, scale: number): Promise<boolea
   return true;
 }
 
-export function playOnce(
+export async function playOnce(
   test: Test,
   suite: Suite,
   variation: TimingVariation,
   scale = 1,
 ): Promise<ExecutedTestSteps> {
-  return new TestStepRunner(test, new OfflineCluster(test.lock, suite, variation), scale).play();
+  const [EarlyRelease] = await earlyReleaseModels.load();
+  const cluster = new OfflineCluster(test.lock, suite, variation, EarlyRelease ? new EarlyRelease() : null);
+  return new TestStepRunner(test, cluster, scale).play();
 }

@@ -16,7 +16,7 @@ import { CoveredLocks } from './covered-locks.ts';
 import { Investigation, type CoveredLock } from './investigation.ts';
 import { EvidenceCollector } from './inquiries.ts';
 import { ReleaseBlockers } from '../blockers.ts';
-import { forecastFailover, type FailoverForecast } from '../outlook.ts';
+import { forecastFailover } from '../outlook.ts';
 import {
   outageLocksMin,
   stoppedTogether,
@@ -28,6 +28,7 @@ import {
 import { DeadHolderReleaser, type ReleaserOptions } from './releaser.ts';
 import { renewalDeadlinesOf } from '../rhythm.ts';
 import { HolderCache } from './holder-cache.ts';
+import type { FailoverForecast } from '../../../policy/dead-holder.ts';
 
 /** LIMIT: the shortest pause between scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond. */
 const scanPauseMinMs = 100;

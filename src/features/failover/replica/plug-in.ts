@@ -3,10 +3,14 @@ import { defaultDeadHolder } from '../../../policy/policy.ts';
 import type { Replica } from '../../../webhook/feature.ts';
 import { suspensionIn } from '../../../webhook/judge/suspension.ts';
 import { initAtZero } from '../../../webhook/metrics/registry.ts';
-import { dualLockKindOf } from '../dual-lock.ts';
 import { FailoverController } from './failover.ts';
+import type { ProductFeatures } from '../../../commands/serve/seams.ts';
+import { dualLockKindOf } from '../../../core/locks/dual-lock.ts';
 
-export function addFailover({ context, store, lockEvents, lead, onShown }: Replica): FailoverController {
+export function plugIn(
+  { context, store, lockEvents, lead, onShown }: Replica,
+  { conditions }: ProductFeatures,
+): void {
   const { memories, clock, controls, metrics } = context;
   const outcomes = metrics.registry.counter(
     'lockwarden_dead_holders_total',
@@ -33,5 +37,5 @@ export function addFailover({ context, store, lockEvents, lead, onShown }: Repli
     count: (outcome) => outcomes.inc({ outcome }),
   });
   onShown((lock, before, after) => failover.shown(lock, before, after));
-  return lead(failover);
+  conditions.forecastWith(lead(failover));
 }

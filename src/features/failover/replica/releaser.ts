@@ -8,11 +8,10 @@ import { quoteUntrustedText, formatSeconds, truncateText } from '../../../core/m
 import { renewTimeBehindStampMs, holderTermOf } from '../../../core/holder/process.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import type { DeadHolderSettings } from '../../../policy/policy.ts';
-import { dualLockMessage } from '../dual-lock.ts';
 import type { HolderFenceChecker } from '../fences.ts';
 import type { CoveredLock, Investigation } from './investigation.ts';
 import type { ReleaseBlockers, ReleaseBlockersOptions } from '../blockers.ts';
-import type { EarlyReleaseReason, ReleaseStep } from '../plan.ts';
+import { type EarlyReleaseReason, type ReleaseStep, dualLockMessage } from '../plan.ts';
 import { releaseLease } from '../release.ts';
 import { wasWronglyDeclaredDead } from './self-check.ts';
 import { releaseStopName } from '../stop.ts';

@@ -1,14 +1,14 @@
 import type { Replica } from '../../../webhook/feature.ts';
-import type { PolicyChecker } from '../../lint/replica/policy-checks.ts';
 import { lockFenceKind } from '../api.ts';
 import { FenceLeaseReader } from './fence-leases.ts';
 import { quotaExemptionLabel } from '../limits.ts';
 import { FenceReconciler } from './reconciler.ts';
 import { reviewFence } from './review.ts';
 import { checkedFenceKind } from '../slips.ts';
+import type { ProductFeatures } from '../../../commands/serve/seams.ts';
 
 /** Plugs fences into a replica: always the check of each one that is written, and the reconciler if fences are turned on. */
-export function addFences({ context, store, lead }: Replica, lint: PolicyChecker): void {
+export function plugIn({ context, store, lead }: Replica, { lint }: ProductFeatures): void {
   const { config, controls, ownNamespace } = context;
   lint.reviewer.kinds.set(lockFenceKind.kind, { fields: checkedFenceKind, review: reviewFence });
   if (!config.fences) return;

@@ -19,15 +19,21 @@ import type { PolicyStore, StoredPolicy } from '../../../policy/store.ts';
 import type { TimeSlicer } from '../../../runtime/pacer.ts';
 import type { NextStatus, PolicyConditions } from '../../../webhook/policies/policy-status.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
-import type { FailoverController } from '../../failover/replica/failover.ts';
 import { restrictsCandidates, type HolderCheck } from '../../../enforcing/reelection.ts';
 import type { PolicyChecker } from '../../lint/replica/policy-checks.ts';
 import type { ProtectionReporter } from '../../protection/replica/protection-report.ts';
 import type { StandInReconciler } from '../../stand-in/replica/reconciler.ts';
 import { policyStatusOf, type DeadHolderCount, type PolicyStatusInputs } from '../status.ts';
+import type { FailoverForecast } from '../../../policy/dead-holder.ts';
+
+/** Tells what would happen to a lock if its holder died now. */
+export interface FailoverForecaster {
+  /** Null unless the lock is held and covered. */
+  outlook(lock: LockRef): FailoverForecast | null;
+  lacksPermission(lock: LockRef): boolean;
+}
 
 export interface ConditionSources {
-  readonly failover: Pick<FailoverController, 'outlook' | 'lacksPermission'>;
   readonly standInReconciler: Pick<StandInReconciler, 'activeScope'>;
   readonly protection: Pick<ProtectionReporter, 'installation' | 'of'>;
   readonly checks: Pick<PolicyChecker, 'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'>;
@@ -59,9 +65,15 @@ class LockTally {
 export class PolicyDescriber implements PolicyConditions {
   readonly #options: Options;
   readonly #tallies = new Map<string, LockTally>();
+  #failover: FailoverForecaster | null = null;
 
   constructor(options: Options) {
     this.#options = options;
+  }
+
+  /** Lets the status say what would happen if holders died. */
+  forecastWith(failover: FailoverForecaster): void {
+    this.#failover = failover;
   }
 
   async count(pacer: TimeSlicer): Promise<void> {
@@ -92,12 +104,12 @@ export class PolicyDescriber implements PolicyConditions {
     installation: InstallationState,
     reelectionOf: (lock: LockRef, effective: EffectivePolicy) => HolderCheck | null,
   ): void {
-    const { store, failover, protection } = this.#options;
+    const { store, protection } = this.#options;
     const effective = store.effectiveFor(lock);
     if (effective === null || effective.policies.length === 0) return;
     const reelection = reelectionOf(lock, effective);
     const { now, whileDown } = protection.of(lock, installation);
-    const outlook = failover.outlook(lock);
+    const outlook = this.#failover?.outlook(lock) ?? null;
     const isLeftOut = waitsForStandIn(installation, lock);
     for (const ref of effective.policies) {
       const tally = this.#tallies.getOrInsertComputed(describePolicy(ref), () => new LockTally());
@@ -109,7 +121,7 @@ export class PolicyDescriber implements PolicyConditions {
       if (whileDown.checksReleases) tally.releasesChecked += 1;
       if (isLeftOut) tally.leftOutIn.add(lock.namespace);
       if (outlook !== null) {
-        if (effective.deadHolder.action !== 'Wait' && failover.lacksPermission(lock))
+        if (effective.deadHolder.action !== 'Wait' && this.#failover?.lacksPermission(lock) === true)
           tally.releaseDeniedIn.add(lock.namespace);
         const key = `${outlook.action} ${outlook.why}`;
         tally.ifHoldersDied.set(key, {

@@ -8,7 +8,7 @@ import { ReadApi } from './read-api.ts';
 import { savedViolationReader } from './saved-violations.ts';
 
 /** Plugs the read API into a replica, if `--read-port` is set. Its metrics are registered either way. */
-export function addReadApi(replica: Replica): void {
+export function plugIn(replica: Replica): void {
   const { context, store, recent } = replica;
   const { config, memories, clock, logger } = context;
   const { readPort, bindAddress, replicaName } = config;

@@ -1,9 +1,7 @@
 /** Reads whether the process of a lock's holder runs, on which the lock's protection and its failover depend. */
-import { KubeError, nullOnKubeError } from '../../../kube-client/errors.ts';
+import { KubeError } from '../../../kube-client/errors.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import { lockRecordOf } from '../../../core/time/stamps.ts';
-import { HolderFenceChecker } from '../../../features/failover/fences.ts';
 import { releasesEarly, type EffectivePolicy } from '../../../policy/effective.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { findLegacyKind, lookUpHolderProcess, type LockWithHolderProcess } from './one-lock.ts';
@@ -52,26 +50,20 @@ function isPodMissing(holder: HolderPodClues, index: PodIndex): boolean {
   return pod !== null && (pod.state === 'gone' || !index.isListed(pod.namespace));
 }
 
-/** Reads what protection and failover depend on for one holder: its process, its older lock of the same name, and its fences. */
+/** Reads what protection and failover depend on for one holder: its process, and its older lock of the same name. */
 export async function readHolderDetails(
   reading: ClusterReader,
   lock: LockRef,
   found: LockWithHolderProcess,
   effective: EffectivePolicy | null,
 ): Promise<HolderDetails> {
-  const { state, holderPod: pod, holderReport: report = null } = found;
+  const { state, holderReport: report = null } = found;
   const action = effective?.deadHolder.action ?? 'Wait';
-  const holder = lockRecordOf(state)?.holder ?? null;
-  const [process, olderKind, fencing] = await Promise.all([
+  const [process, olderKind] = await Promise.all([
     processForReplicas(reading, found),
     action === 'Wait' ? null : findLegacyKind(reading.client, lock, state),
-    action === 'ReleaseSilent' && holder !== null && pod !== null
-      ? nullOnKubeError(
-          new HolderFenceChecker(reading).of({ lock, holder, pod }, new AbortController().signal),
-        )
-      : null,
   ]);
-  return { process, report, olderKind, fencing };
+  return { process, report, olderKind };
 }
 
 /** The state of the holder's process as the replicas would see it. */

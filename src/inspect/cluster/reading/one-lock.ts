@@ -21,7 +21,6 @@ import {
   type HolderProcessState,
 } from '../../../core/holder/process.ts';
 import type { Interval, MonotonicMs } from '../../../core/time/time.ts';
-import { dualLockKindOf } from '../../../features/failover/dual-lock.ts';
 import { LockHistoryStore } from '../../locks/lock-store.ts';
 import { unknownRequester } from '../../locks/seen-write.ts';
 import { recordClockSkew } from '../snapshot/clocks.ts';
@@ -29,6 +28,7 @@ import { heartbeatLocation, missingDateHeaderError, readIfPermitted } from './in
 import { readSharedFacts } from './lock-loader.ts';
 import { warningIfForbidden, type ReadScope } from './read.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';
+import { dualLockKindOf } from '../../../core/locks/dual-lock.ts';
 
 export interface FetchedLock {
   /** Null if it does not exist. */

@@ -7,7 +7,6 @@ import { isStartingOrDown } from '../snapshot/health/health.ts';
 import { readPodUser, withNamedUser } from '../../../kube-client/holder-requester.ts';
 import { resolveHolderPod } from '../../../core/holder/holder-pod.ts';
 import { describeLock, type LockRef, type Requester } from '../../../core/lock.ts';
-import { readReleaseStop } from '../../../features/failover/stop.ts';
 import { exemptsAnyAccount } from '../../../features/protection/protection.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import { hasCamelLabel } from '../../locks/client-form.ts';
@@ -20,9 +19,7 @@ import { isGuessedElsewhere } from '../snapshot/pods/pod-index.ts';
 import { loadPolicies, requirePolicies } from './policies.ts';
 import type { ReadScope } from './read.ts';
 import { ClusterReader } from './cluster-reader.ts';
-import { releasesEarly } from '../../../policy/effective.ts';
 import { readNoPods, readPodTrouble } from './rollout.ts';
-import { readFindingEvidence } from './findings/read-findings.ts';
 import {
   emptyLockContext,
   firstReadFailure,
@@ -31,6 +28,9 @@ import {
   type LockContext,
   type ClusterSnapshot,
   type InvalidFence,
+  noForecasts,
+  type HolderDetails,
+  type FindingEvidence,
 } from '../snapshot/snapshot.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';
 import type { ApiServerCheck } from '../snapshot/own-objects.ts';
@@ -38,13 +38,12 @@ import { policiesUnreadMessage } from '../snapshot/loaded-policies.ts';
 import { podsGuessedMessage } from '../snapshot/limits.ts';
 import { nullOnKubeError } from '../../../kube-client/errors.ts';
 import { readFenceNames, readInvalidFences } from './fence-names.ts';
+import { findingReaders, forecastReaders } from './seams.ts';
 
 type LockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
 
 /** LIMIT: each takes a request. For further locks, any exempt ServiceAccount of the namespace counts as the holder's. */
 const accountsMax = 200;
-/** LIMIT: each namespace takes a request. For further ones, no early release is predicted. */
-const releaseStopsMax = 100;
 
 export interface LoadedSnapshot {
   readonly snapshot: ClusterSnapshot;
@@ -101,7 +100,7 @@ export async function readLockDetails(
   return {
     lockLimits,
     context,
-    findings: await readFindingEvidence(reading, loader, context.policies, { isThorough }),
+    findings: await readFindings(reading, loader, context.policies, { isThorough }),
   };
 }
 
@@ -161,7 +160,9 @@ export async function readLockContext(
   await loader.addDurationless(reading);
   const { store } = policies;
   const accounts = await reading.attempt(accountsUnread, readAccounts(reading, loader, store, only));
-  const releaseStops = await reading.attempt(stopsUnread, readReleaseStops(reading, loader, store));
+  const holders =
+    only === undefined &&
+    (await withForecasts(reading, loader, store, await readHoldersInDoubt(reading, loader, store)));
   return {
     policies,
     hasFacts: facts !== null,
@@ -169,10 +170,33 @@ export async function readLockContext(
     ...(invalidFences !== null && { invalidFences }),
     durationless: loader.durationless.found,
     accounts: accounts ?? new Map(),
-    releaseStops: releaseStops ?? new Map(),
-    ...(only === undefined && { holderDetails: await readHoldersInDoubt(reading, loader, store) }),
+    forecastOf: noForecasts,
+    ...holders,
     limits: reading.takeLimits(),
   };
+}
+
+/** The part of a context that is about the holders. */
+export async function withForecasts(
+  reading: ClusterReader,
+  loader: LockLoader,
+  store: PolicyStore,
+  holderDetails: ReadonlyMap<string, HolderDetails>,
+): Promise<Pick<LockContext, 'holderDetails' | 'forecastOf'>> {
+  const [extra] = await forecastReaders.load();
+  const forecastOf = (await extra?.readForecasts(reading, loader, store, holderDetails)) ?? noForecasts;
+  return { holderDetails, forecastOf };
+}
+
+/** Reads the problems that the lock objects alone do not show. A search that is not thorough takes one request while all locks have leaders. */
+export async function readFindings(
+  reading: ClusterReader,
+  loader: LockLoader,
+  policies: LockContext['policies'],
+  options: { readonly isThorough: boolean },
+): Promise<FindingEvidence> {
+  const [extra] = await findingReaders.load();
+  return (await extra?.readFindingEvidence(reading, loader, policies, options)) ?? noFindingEvidence;
 }
 
 /** Reads the invalid LockFences. A failure is noted only if some fence is installed, because most clusters have no such kind. */
@@ -188,7 +212,6 @@ function tryInvalidFences(
 }
 
 const accountsUnread = 'the ServiceAccounts of holders are not known';
-const stopsUnread = 'whether early releases are stopped is not known';
 
 /**
  * Reads the users that holders write as. Unless the command is about one lock, that matters only if a policy exempts a ServiceAccount, or
@@ -225,17 +248,4 @@ async function readAccounts(
     accounts.set(describeLock(lock), user);
   }
   return accounts;
-}
-
-/** Reads why early releases have been stopped, in each namespace where a policy turns them on. @throws KubeError */
-async function readReleaseStops(
-  { client, ownNamespace }: ClusterReader,
-  loader: LockLoader,
-  store: PolicyStore,
-) {
-  const released = loader.holders().filter(({ lock }) => releasesEarly(store.effectiveFor(lock)));
-  const namespaces = [...new Set(released.map(({ lock }) => lock.namespace))].slice(0, releaseStopsMax);
-  const stops = new Map<string, string | null>();
-  for (const each of namespaces) stops.set(each, await readReleaseStop(client, ownNamespace, each));
-  return stops;
 }

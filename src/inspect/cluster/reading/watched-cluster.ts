@@ -11,10 +11,15 @@ import { markHealthUnread } from './health-objects.ts';
 import type { UnreadData } from '../snapshot/limits.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { LockStoreWatches, silentLogger } from './lock-watches.ts';
-import { completeSnapshot, readLockContext, withPodFailure, type LoadedSnapshot } from './read-cluster.ts';
+import {
+  completeSnapshot,
+  readLockContext,
+  withPodFailure,
+  type LoadedSnapshot,
+  readFindings,
+} from './read-cluster.ts';
 import type { ReadScope } from './read.ts';
 import { ClusterReader } from './cluster-reader.ts';
-import { readFindingEvidence } from './findings/read-findings.ts';
 import { withHealth, type LockContext, type ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { describeLock } from '../../../core/lock.ts';
 
@@ -145,7 +150,7 @@ export class WatchedCluster {
       ? await this.#readContext(reading)
       : last.context;
     const findings = this.takeFindingsTurn(at)
-      ? await readFindingEvidence(reading, loader, context.policies, { isThorough: true })
+      ? await readFindings(reading, loader, context.policies, { isThorough: true })
       : last.findings;
     const isHealthDue = this.#takeTurn('objects', at, this.#objectsEveryMs);
     if (!isHealthDue) return withHealth({ ...last, context, findings }, last.objects);

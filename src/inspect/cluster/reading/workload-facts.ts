@@ -14,8 +14,6 @@ import { nullOnKubeError } from '../../../kube-client/errors.ts';
 import type { DiagnosisFact, LockLoss } from '../../../symptoms/loss.ts';
 import { workloadKey, guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
 
-export const demandUnknownMessage = 'whether locks were abandoned is not known';
-
 /** LIMIT: all requests are sent at once. The most recently lost locks come first. */
 const readsMax = 30;
 

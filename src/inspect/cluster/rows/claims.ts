@@ -1,27 +1,12 @@
 /**
- * Works out what commands say about one lock, which need not exist: whether a theft would be rejected, and how failover would go if its
- * holder died. Pure.
+ * Works out what commands say about one lock, which need not exist: whether a theft would be rejected, and whether its candidates are.
+ * Pure.
  *
  * INVARIANT: an answer is null if it depends on something that could not be read.
  */
 import { readLockouts, type Lockout } from '../../../features/lockouts/lockout.ts';
-import {
-  parseLockRef,
-  describeLock,
-  hasRecordInAnnotation,
-  type LockRef,
-  type LockState,
-} from '../../../core/lock.ts';
-import {
-  oneSecondIntervalFrom,
-  serverMs,
-  stampResolutionMs,
-  type Interval,
-} from '../../../core/time/time.ts';
-import { dualLockKindOf } from '../../../features/failover/dual-lock.ts';
-import { mayNotPatchMessage } from '../../../features/failover/blockers.ts';
-import { lastRenewalStamp } from '../../../core/time/stamps.ts';
-import { forecastFailover, type FailoverForecast } from '../../../features/failover/outlook.ts';
+import { parseLockRef, describeLock, hasRecordInAnnotation, type LockRef } from '../../../core/lock.ts';
+import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time/time.ts';
 import {
   isSuspendedIn,
   protectionOf,
@@ -29,10 +14,7 @@ import {
   type Protection,
 } from '../../../features/protection/protection.ts';
 import { theftMethodsFor, type TheftTarget } from '../../../features/protection/thefts.ts';
-import { releasesEarly } from '../../../policy/effective.ts';
-import { defaultDeadHolder } from '../../../policy/policy.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
-import { isReleaseDenied } from '../snapshot/loaded-policies.ts';
 
 /** Gathers what the protection of one lock depends on: its state, its holder and the time. */
 export function theftTargetIn(
@@ -97,54 +79,6 @@ export function isClosedToCandidates(snapshot: ClusterSnapshot, lock: LockRef): 
   // A candidate stays connected to one API server, so assume one that cannot reach the webhook.
   const installation = { ...own.installation, isPartlyCalled: false };
   return protectionIn({ ...snapshot, own: { ...own, installation } }, lock)?.state === 'FailingClosed';
-}
-
-/** Forecasts the failover if a lock's holder died. Null if that is not known, or if nobody holds the lock. */
-export function failoverIn(snapshot: ClusterSnapshot, lock: LockRef): FailoverForecast | null {
-  const { locks, context } = snapshot;
-  const stateOf = (each: LockRef): LockState | null => locks.get(each)?.last?.state ?? null;
-  const state = stateOf(lock);
-  if (state === null || context.policies.errors.length > 0) return null;
-  const effective = context.policies.store.effectiveFor(lock);
-  const release = releasesEarly(effective) ? earlyReleaseIn(snapshot, lock.namespace) : { obstacle: null };
-  if (release === 'unknown') return null;
-  const { obstacle } = release;
-  const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
-  if (needsFacts && !context.hasFacts) return null;
-  // A release depends on the holder's containers and fences.
-  const isUnread =
-    context.holderDetails !== undefined &&
-    context.holderDetails.get(describeLock(lock))?.report === undefined;
-  if (needsFacts && releasesEarly(effective) && isUnread) return null;
-  // If the holder is alive, the gap until its next renewal is at least the age of its last one.
-  const ageMs = snapshot.objects.nowMs - (lastRenewalStamp(state) ?? Infinity) - stampResolutionMs;
-  return forecastFailover({
-    kind: lock.kind,
-    state,
-    pod: locks.holderPod(lock),
-    deadHolder: effective?.deadHolder ?? defaultDeadHolder,
-    obstacle,
-    gapMs: Math.max(0, ageMs, ...(locks.get(lock)?.term?.gapsMs ?? [])),
-    olderKind: dualLockKindOf(lock, stateOf),
-    ...context.holderDetails?.get(describeLock(lock)),
-  });
-}
-
-/** Whether a dead holder's lock would be released early. The `obstacle` says why not, and is null if it would. */
-function earlyReleaseIn(
-  { own, objects, context }: ClusterSnapshot,
-  namespace: string,
-): { readonly obstacle: string | null } | 'unknown' {
-  if (own.state === 'Suspended') return { obstacle: 'lockwarden is suspended' };
-  if (isSuspendedIn(own.installation, namespace)) return { obstacle: 'its namespace is suspended' };
-  if (objects.configuration.kind === 'missing')
-    return { obstacle: 'lockwarden is not installed, or is turned off' };
-  if (own.doubt !== null || own.state === 'Elsewhere') return 'unknown';
-  if (own.state === 'Down') return { obstacle: 'lockwarden does not answer' };
-  const stop = context.releaseStops.get(namespace) ?? null;
-  if (stop !== null) return { obstacle: stop };
-  if (isReleaseDenied(context.policies, namespace)) return { obstacle: mayNotPatchMessage(namespace) };
-  return context.releaseStops.has(namespace) ? { obstacle: null } : 'unknown';
 }
 
 /** The candidates that replicas keep rejecting. Their reports count only where lockwarden can reject anybody. */

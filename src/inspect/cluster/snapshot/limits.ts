@@ -46,3 +46,5 @@ export const podsGuessedMessage = 'the pods of holders are only guessed from the
 export const podsUnlistedMessage = 'whether pods run is not known';
 
 export const holderUnreadMessage = 'whether its holder runs is not known';
+
+export const demandUnknownMessage = 'whether locks were abandoned is not known';

@@ -3,13 +3,11 @@
  * locks are keyed by `KIND/NAMESPACE/NAME`.
  */
 import type { KubeError } from '../../../kube-client/errors.ts';
-import type { LockKind, Requester } from '../../../core/lock.ts';
+import type { LockKind, Requester, LockRef } from '../../../core/lock.ts';
 import type { DurationlessLock } from '../../../core/locks/durationless-holders.ts';
-import type { HolderProcessState } from '../../../core/holder/process.ts';
+import type { HolderProcessState, PodProcessStatus } from '../../../core/holder/process.ts';
 import type { MonotonicMs } from '../../../core/time/time.ts';
-import type { FailoverForecastInput } from '../../../features/failover/outlook.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import type { LockLossIncident } from '../../../diagnosis/incidents/incident.ts';
 import type { LockFinding } from '../../locks/finding-codes.ts';
 import type { LockHistoryStore } from '../../locks/lock-store.ts';
 import { healthOf, type LockwardenHealth } from './health/health.ts';
@@ -17,6 +15,8 @@ import { distinctUnreadData, type UnreadData } from './limits.ts';
 import type { PodIndex } from './pods/pod-index.ts';
 import type { HealthObjects } from './own-objects.ts';
 import type { LoadedPolicies } from './loaded-policies.ts';
+import type { ExplainedLoss } from '../../../symptoms/loss.ts';
+import type { FailoverForecast } from '../../../policy/dead-holder.ts';
 
 export interface ClusterSnapshot {
   readonly ownNamespace: string;
@@ -83,14 +83,22 @@ export interface LockContext {
   readonly durationless: ReadonlyMap<string, DurationlessLock>;
   /** The user that each lock's holder writes as. Read only where it matters, as for an exemption. */
   readonly accounts: ReadonlyMap<string, Requester>;
-  /** Why early releases have been stopped in a namespace, or null if they have not. Absent if that was not read. */
-  readonly releaseStops: ReadonlyMap<string, string | null>;
+  readonly forecastOf: FailoverForecasts;
   /** The state of the holders' processes. Absent for a lock whose holder's pod is listed, unless the command is about that lock. */
   readonly holderDetails?: ReadonlyMap<string, HolderDetails>;
   readonly limits: readonly UnreadData[];
 }
 
-export interface HolderDetails extends Pick<FailoverForecastInput, 'report' | 'fencing' | 'olderKind'> {
+/** Says what would happen if a lock's holder died now. Null if that is not known, or if nobody holds the lock. */
+export type FailoverForecasts = (snapshot: ClusterSnapshot, lock: LockRef) => FailoverForecast | null;
+
+export const noForecasts: FailoverForecasts = () => null;
+
+export interface HolderDetails {
+  /** The holder's pod, if it was read. */
+  readonly report?: PodProcessStatus | null;
+  /** The kind of a same-named lock that the holder holds too, if one is known. */
+  readonly olderKind?: LockKind | null;
   /** `unread` if the command could not read the pod. With `unknown`, the replicas cannot tell either. */
   readonly process: HolderProcessState | 'unread';
 }
@@ -108,7 +116,7 @@ export interface FindingEvidence {
 
 export interface LockDiagnosis {
   /** The losses after which no new leader has taken over. */
-  readonly open: readonly LockLossIncident[];
+  readonly open: readonly ExplainedLoss[];
   readonly restarts: string | null;
 }
 
@@ -122,7 +130,7 @@ export const noFindingEvidence: FindingEvidence = {
 
 export function emptyLockContext(store: PolicyStore): LockContext {
   const none = new Map<string, never>();
-  const byLock = { fences: none, durationless: none, accounts: none, releaseStops: none };
+  const byLock = { fences: none, durationless: none, accounts: none, forecastOf: noForecasts };
   return { ...byLock, policies: { store, statuses: [], errors: [] }, hasFacts: true, limits: [] };
 }
 

@@ -3,7 +3,6 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { runFenceCommand } from '../../../../src/commands/fence/fence.ts';
 import { runRenderCommand } from '../../../../src/commands/render/render.ts';
 import { runReplayCommand } from '../../../../src/commands/replay/replay.ts';
-import { readSuite } from '../../../../src/commands/test/suite.ts';
 import { describeUntestedPolicies } from '../../../../src/commands/test/untested.ts';
 import { files, read } from '../../../project/style/tree.ts';
 import { manifestWith } from '../../../support/features/fence.ts';
@@ -17,6 +16,7 @@ import {
   resultOf,
   suiteOf,
   suitePath,
+  readSuite,
 } from '../../../support/commands/suites.ts';
 
 afterEach(removeSuiteFiles);

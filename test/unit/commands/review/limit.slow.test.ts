@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { main } from '../../../../src/commands/main.ts';
 import { rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { tempFile } from '../../../support/commands/review.ts';
+import { main } from '../../../support/commands/main.ts';
 
 const theft = rejectionLine('03:00:00', { name: 'stolen' });
 const harmless = Array.from({ length: 200 }, (_, index) =>

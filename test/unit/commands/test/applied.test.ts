@@ -4,7 +4,6 @@ import { liveTestPlanOf } from '../../../../src/commands/test/live/plan.ts';
 import { runSuiteOffline } from '../../../../src/commands/test/offline/run.ts';
 import { junitReportOf } from '../../../../src/commands/test/report/junit.ts';
 import { treeReportOf } from '../../../../src/commands/test/report/tree.ts';
-import { readSuite } from '../../../../src/commands/test/suite.ts';
 import { describeUntestedPolicies } from '../../../../src/commands/test/untested.ts';
 import {
   clock,
@@ -18,6 +17,7 @@ import {
   suiteOf,
   suitePath,
   timeline,
+  readSuite,
 } from '../../../support/commands/suites.ts';
 
 afterEach(removeSuiteFiles);

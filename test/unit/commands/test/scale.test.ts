@@ -10,7 +10,7 @@ it('scales times, clock offsets and leases, the latter in whole seconds', async 
   const steps = ['5s a renew allow, leaseDuration: 2s', '20s b takeOver allow'];
   const text = timeline(steps, { lock: 'namespace: kube-system, start: { holder: a, renewed: 10s }' });
   const suite = suiteOf(`${text}actors: { a: { clock: -20s }, b: { leaseDuration: 30s } }`);
-  const cluster = new OfflineCluster(suite.tests[0]!.lock, suite, { phaseMs: 0, delaysMs: [0] });
+  const cluster = new OfflineCluster(suite.tests[0]!.lock, suite, { phaseMs: 0, delaysMs: [0] }, null);
   const write = vi.spyOn(cluster, 'write');
   await new TestStepRunner(suite.tests[0]!, cluster, 0.25).play();
   expect(write.mock.calls.map(([, request]) => request)).toMatchObject([

@@ -6,12 +6,19 @@ import { stageOf, type Stage } from '../../../../src/commands/test/live/stage.ts
 import { OfflineCluster } from '../../../../src/commands/test/offline/cluster.ts';
 import { punctual, runSuiteOffline } from '../../../../src/commands/test/offline/run.ts';
 import { TestStepRunner } from '../../../../src/commands/test/play.ts';
-import { offlineOwnNamespace, readSuite, type Suite } from '../../../../src/commands/test/suite.ts';
+import { offlineOwnNamespace, type Suite } from '../../../../src/commands/test/suite.ts';
 import type { Test } from '../../../../src/commands/test/test-case.ts';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import type { PolicyStore } from '../../../../src/policy/store.ts';
 import { files, read, root } from '../../../project/style/tree.ts';
-import { clock, policy, removeSuiteFiles, suiteOf, timeline } from '../../../support/commands/suites.ts';
+import {
+  clock,
+  policy,
+  removeSuiteFiles,
+  suiteOf,
+  timeline,
+  readSuite,
+} from '../../../support/commands/suites.ts';
 
 afterEach(removeSuiteFiles);
 
@@ -76,7 +83,7 @@ describe.each([
     );
     const stage = staged(suite);
     const outcomeOf = async (test: Test, of: Suite) =>
-      (await new TestStepRunner(test, new OfflineCluster(test.lock, of, punctual), 1).play()).steps[0]
+      (await new TestStepRunner(test, new OfflineCluster(test.lock, of, punctual, null), 1).play()).steps[0]
         ?.outcome;
     const real = await outcomeOf(suite.tests[0]!, suite);
     expect(real?.kind).toBe('deny');

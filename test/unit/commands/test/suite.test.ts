@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { readSuite } from '../../../../src/commands/test/suite.ts';
 import {
   faultsIn,
   header,
@@ -8,6 +7,7 @@ import {
   suiteOf,
   suitePath,
   removeSuiteFiles,
+  readSuite,
 } from '../../../support/commands/suites.ts';
 
 afterEach(removeSuiteFiles);

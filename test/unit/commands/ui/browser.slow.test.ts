@@ -20,6 +20,7 @@ import { t0 } from '../../../support/inspect/leases.ts';
 import { rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { kubeconfigText } from '../../../support/kube-client/fake-api-server.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
+import { lossExplainer } from '../../../../src/extras/diagnosis/timeline-losses.ts';
 
 const browser = await startChromium();
 const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -100,7 +101,9 @@ describe.skipIf(browser === null)('in Chromium', () => {
       .flatMap((line) => parseLogLine(line))
       .filter((each) => typeof each === 'object' && each.kind === 'rejection');
     expect(entries).toHaveLength(3);
-    const timeline = lockTimelineOf({ lockKind: 'Lease', namespace: 'team', name: 'orders' }, entries);
+    const timeline = lockTimelineOf({ lockKind: 'Lease', namespace: 'team', name: 'orders' }, entries, {
+      explainer: lossExplainer,
+    });
     await page.goto('about:blank');
     await page.setContent(renderTimelinePage(timeline, timeCoverageOf(timeline, [])));
     expect(await seriousFindings()).toEqual([]);

@@ -19,6 +19,7 @@ import { patience } from '../../../support/patience.ts';
 import { changes, makeAuditOnly } from './changes.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
 import { holdProtectedLock } from './protected-lock.ts';
+import { lossExplainer } from '../../../../src/extras/diagnosis/timeline-losses.ts';
 
 const browser = await startChromium();
 afterAll(() => browser?.close());
@@ -308,7 +309,7 @@ describe.skipIf(browser === null).each([1280, 390])('at %d px', (width) => {
     const entries = log
       .flatMap((line) => parseLogLine(line))
       .filter((each) => typeof each === 'object' && 'record' in each);
-    const timeline = lockTimelineOf({ ...orders, lockKind: 'Lease' }, entries);
+    const timeline = lockTimelineOf({ ...orders, lockKind: 'Lease' }, entries, { explainer: lossExplainer });
     const page = await open('about:blank', width);
     await page.setContent(renderTimelinePage(timeline, timeCoverageOf(timeline, [])));
     const text = await page.evaluate('document.body.innerText');

@@ -2,11 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { PodProcessStatus } from '../../../../src/core/holder/process.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import {
-  describeFailoverForecast,
-  forecastFailover,
-  type FailoverForecastInput,
-} from '../../../../src/features/failover/outlook.ts';
+import { forecastFailover, type FailoverForecastInput } from '../../../../src/features/failover/outlook.ts';
 import { ReleaseLimiter } from '../../../../src/features/failover/release-limit.ts';
 import {
   wasWronglyDeclaredDead,
@@ -21,6 +17,7 @@ import {
   type RenewalRhythm,
 } from '../../../../src/features/failover/rhythm.ts';
 import { record, stored, t0, wholeSecond, type RecordOptions } from '../../../support/locks.ts';
+import { describeFailoverForecast } from '../../../../src/policy/dead-holder.ts';
 
 const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';
 

@@ -4,6 +4,7 @@ import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { leaderLostLogMessage } from '../../../../src/symptoms/loss-record.ts';
+import { lossExplainer } from '../../../../src/extras/diagnosis/timeline-losses.ts';
 
 /** Square brackets mark exact times. */
 function spansOf(...lines: readonly string[]): string {
@@ -16,7 +17,7 @@ function spansWithout(unseen: readonly (readonly [string, string])[], ...lines: 
   const entries = records.filter((each) => each.kind === 'change' || each.kind === 'rejection');
   const observed = records.flatMap((each) => (each.kind === 'incident' ? [each.observed] : []));
   const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' } as const;
-  const { spans } = lockTimelineOf(lock, entries, { losses: observed, gaps });
+  const { spans } = lockTimelineOf(lock, entries, { losses: observed, gaps, explainer: lossExplainer });
   const time = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
   const texts = spans.map(
     ({ kind, holder, fromMs, toMs, isFromKnown, isToKnown }) =>

@@ -7,6 +7,7 @@ import {
   withHealth,
   type LockContext,
   type ClusterSnapshot,
+  type FailoverForecasts,
 } from '../../../../src/inspect/cluster/snapshot/snapshot.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
@@ -16,6 +17,7 @@ import { t0 } from '../../../support/inspect/leases.ts';
 import { ownNamespace, proof, standIn } from '../../../support/inspect/installed.ts';
 import type { ObjectRead } from '../../../../src/inspect/cluster/snapshot/object-read.ts';
 import type { HealthObjects } from '../../../../src/inspect/cluster/snapshot/own-objects.ts';
+import { failoverIn, type ReleaseFacts } from '../../../../src/extras/failover/forecasts.ts';
 
 export const found = (object: object): ObjectRead<JsonObject> => ({
   kind: 'found',
@@ -35,6 +37,11 @@ export interface Given {
 
 const webhooks = webhooksForPolicies(new PolicyStore(ownNamespace), ownNamespace);
 
+/** The forecasts, if these are the namespaces whose stops of early releases were read. */
+export function forecastsWith(stops: ReleaseFacts['stops']): FailoverForecasts {
+  return (snapshot, lock) => failoverIn(snapshot, lock, { stops, fencing: new Map() });
+}
+
 export function snapshotWith(given: Given): ClusterSnapshot {
   const { locks, store = new PolicyStore(ownNamespace), pods = new PodIndex(null) } = given;
   const at = monotonicMs(given.atMs ?? 0);
@@ -45,7 +52,7 @@ export function snapshotWith(given: Given): ClusterSnapshot {
     lockList: { kind: 'complete' } as const,
     pods,
     arePodsCurrent: true,
-    context: { ...emptyLockContext(store), ...given.context },
+    context: { ...emptyLockContext(store), forecastOf: forecastsWith(new Map()), ...given.context },
     findings: noFindingEvidence,
     lockLimits: [],
   };

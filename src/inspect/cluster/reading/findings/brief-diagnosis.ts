@@ -20,13 +20,14 @@ import {
 import { describeHolderRestarts } from '../../checks/restarts.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { currentHolderOf } from '../../snapshot/pods/holder.ts';
-import { demandUnknownMessage, addCandidateFacts } from '../workload-facts.ts';
+import { addCandidateFacts } from '../workload-facts.ts';
 import { forEachListed, readNodeLease, type ReadScope } from '../read.ts';
 import type { ClusterReader } from '../cluster-reader.ts';
 import type { FindingEvidence } from '../../snapshot/snapshot.ts';
 import { knownTerms } from './candidate-hazards.ts';
 import { nullOnKubeError } from '../../../../kube-client/errors.ts';
 import { mayBeElectionLock } from '../../../../policy/election-locks.ts';
+import { demandUnknownMessage } from '../../snapshot/limits.ts';
 
 export interface RecentLosses extends Pick<FindingEvidence, 'diagnosed' | 'abandoned'> {
   /** The recent losses, without orderly handovers, and without old locks that a program has left behind. */

@@ -1,8 +1,6 @@
 /** Reads Events, pods and other webhooks, to find the problems of locks that the lock objects alone do not show. */
 import { KubeError, resultOrKubeError } from '../../../../kube-client/errors.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { currentHolderOf } from '../../snapshot/pods/holder.ts';
-import type { ReadScope } from '../read.ts';
 import { readWebhookConfiguration } from '../read-webhook.ts';
 import type { ClusterReader } from '../cluster-reader.ts';
 import { noFindingEvidence, type FindingEvidence } from '../../snapshot/snapshot.ts';
@@ -10,7 +8,7 @@ import { diagnoseBriefly, type RecentLosses } from './brief-diagnosis.ts';
 import { readElectionRisks } from './hazards.ts';
 import { readSharedIdentities } from './lock-events.ts';
 import type { LoadedPolicies } from '../../snapshot/loaded-policies.ts';
-import { mayBeElectionLock } from '../../../../policy/election-locks.ts';
+import { hasLeaderlessLock } from '../leaderless.ts';
 
 /**
  * Reads the evidence for the findings of all locks.
@@ -43,13 +41,6 @@ export async function readFindingEvidence(
     blindSpots: risks?.blindSpots ?? [],
     limits: reading.takeLimits(),
   };
-}
-
-export function hasLeaderlessLock({ ownNamespace }: ReadScope, loader: LockLoader): boolean {
-  const elections = [...loader.locks.all()].filter(
-    ({ lock, record }) => record !== null && mayBeElectionLock(lock, ownNamespace),
-  );
-  return elections.some((each) => currentHolderOf(each, loader.now())?.isLive !== true);
 }
 
 /** Whether lockwarden's webhook configuration exists. Null if it cannot be read. */

@@ -1,10 +1,11 @@
 import { beforeEach, expect, it, vi } from 'vitest';
-import { addFailover } from '../../../../../src/features/failover/replica/plug-in.ts';
+import { plugIn } from '../../../../../src/features/failover/replica/plug-in.ts';
 import type { PolicyStore } from '../../../../../src/policy/store.ts';
 import type { Replica } from '../../../../../src/webhook/feature.ts';
 import { record, stored, t0 } from '../../../../support/locks.ts';
 import { lock, storeWith, team } from '../../../../support/policy/policies.ts';
 import { context, renewFixture, time } from '../../../webhook/fixture.ts';
+import type { ProductFeatures } from '../../../../../src/commands/serve/seams.ts';
 
 beforeEach(renewFixture);
 
@@ -12,7 +13,8 @@ function lookupsInRenewals(store: PolicyStore): number {
   const lookUp = vi.spyOn(store, 'effectiveFor');
   const onShown: Replica['onShown'] = (listener) => context.memories.onShown(listener);
   const replica: Partial<Replica> = { context, store, lead: (task) => task, onShown };
-  addFailover(replica as Replica);
+  const features: Partial<ProductFeatures> = { conditions: { forecastWith: () => undefined } };
+  plugIn(replica as Replica, features as ProductFeatures);
   for (const atMs of [t0, t0 + 2_000, t0 + 4_000])
     context.memories.stored(lock, stored(record({ renewed: atMs }), atMs), time.monotonicMs(), 'watch');
   return lookUp.mock.calls.length;

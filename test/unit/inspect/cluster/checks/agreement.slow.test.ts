@@ -28,7 +28,7 @@ import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { resultOf, testIo } from '../../../../support/commands/io.ts';
 import { lease, orders, t0 } from '../../../../support/inspect/leases.ts';
 import { install, ownNamespace, proof, standIn } from '../../../../support/inspect/installed.ts';
-import { found, missing, snapshotWith } from '../../support/snapshots.ts';
+import { found, missing, snapshotWith, forecastsWith } from '../../support/snapshots.ts';
 import { clusterPerTest, type Cluster as FakeCluster } from '../../../../support/inspect/cluster.ts';
 import { World } from '../../../diagnosis/replica/world.ts';
 import { podObject, timeAt } from '../../../diagnosis/objects.ts';
@@ -193,7 +193,7 @@ function snapshotOf(cluster: Cluster, hiding: Hiding | null = null): ClusterSnap
     context: {
       policies: { store, statuses: [], errors: isHidden('policies') ? errors : [] },
       hasFacts: !isHidden('facts'),
-      releaseStops: new Map(isHidden('stop') ? [] : [['team', cluster.stop]]),
+      forecastOf: forecastsWith(new Map(isHidden('stop') ? [] : [['team', cluster.stop]])),
     },
   });
 }

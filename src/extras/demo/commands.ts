@@ -1,0 +1,7 @@
+/** Adds `start`. */
+import { commandAdders } from '../../commands/cli/seams.ts';
+import { addStartCommand, addCandidateCommand } from '../../commands/start/flags.ts';
+
+export function plugIn(): void {
+  commandAdders.push(addStartCommand, addCandidateCommand);
+}

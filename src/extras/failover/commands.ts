@@ -1,0 +1,10 @@
+/** Adds early releases to `test`, and their forecast to `locks` and `explain`. */
+import { earlyReleaseModels } from '../../commands/test/seams.ts';
+import { forecastReaders } from '../../inspect/cluster/reading/seams.ts';
+
+export function plugIn(): void {
+  earlyReleaseModels.add(
+    async () => (await import('../../commands/test/offline/early-release.ts')).OfflineEarlyRelease,
+  );
+  forecastReaders.add(() => import('./forecasts.ts'));
+}

@@ -1,0 +1,7 @@
+/** Adds `ui`. */
+import { commandAdders } from '../../commands/cli/seams.ts';
+import { addUiCommand } from '../../commands/ui/flags.ts';
+
+export function plugIn(): void {
+  commandAdders.push(addUiCommand);
+}
