@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
-import { serveUi } from '../../src/commands/ui/server.ts';
+import { serveUi } from '../../src/extras/live-page/server.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';

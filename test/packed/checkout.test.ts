@@ -44,7 +44,7 @@ beforeEach(async () => {
 
 afterAll(() => rmSync(folder, { recursive: true }));
 
-it.each(['src/core/lock.ts', 'src/commands/ui/browser/refresh.js', 'tools/image/replacements.ts'])(
+it.each(['src/core/lock.ts', 'src/extras/live-page/browser/refresh.js', 'tools/image/replacements.ts'])(
   'an edit of %s ends the bundle, even if the file keeps its size and its time of modification',
   async (path) => {
     const { atime, mtime } = statSync(inCopy(path));

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { build, type BuildOptions, type Metafile, type Plugin } from 'esbuild';
-import { refreshScript } from '../../src/commands/ui/refresh-script.ts';
+import { refreshScript } from '../../src/extras/live-page/refresh-script.ts';
 import { replacementOf, replacements, urlOf } from './replacements.ts';
 
 /** The checkout. */

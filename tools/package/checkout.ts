@@ -11,7 +11,7 @@ const otherSources = [
   'tsconfig.json',
   'tools/image/bundle.ts',
   'tools/image/replacements.ts',
-  'src/commands/ui/browser/refresh.js',
+  'src/extras/live-page/browser/refresh.js',
 ];
 
 /** A program can set a file's time of modification, as `cp -p` and `rsync` do, but not this one. */

@@ -13,7 +13,7 @@ import { quoteForShell } from '../../text/print/shell.ts';
 import { lockName, lockwardenNamespace, readmeHolder } from './demo/cluster.ts';
 import { lockwardenCommandLine, runDemo } from './demo/embedded.ts';
 import { outlastStall } from './demo/stalls.ts';
-import { serveUi } from '../ui/server.ts';
+import { serveUi } from '../../extras/live-page/server.ts';
 import { runServeCommand } from '../serve/serve.ts';
 import { abortOnSignal } from '../cli/signals.ts';
 import { setAdviceTarget } from '../../text/print/advice.ts';

@@ -36,7 +36,7 @@ const plainTexts = {
   'src/text/input/looks-like.ts': 4,
   // What somebody has run, and pages for strangers, who must not learn the flags.
   'src/commands/review/story.ts': 1,
-  'src/commands/ui/server.ts': 2,
+  'src/extras/live-page/server.ts': 2,
 };
 
 function isStep(node: ts.Node): boolean {

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { adviseFor } from '../../../src/commands/cli/advice.ts';
 import { wrapText } from '../../../src/commands/cli/wrap.ts';
 import { buildCommandTree } from '../../../src/commands/program.ts';
-import { serveUi } from '../../../src/commands/ui/server.ts';
+import { serveUi } from '../../../src/extras/live-page/server.ts';
 import { formatStep, inlineStep, setAdviceTarget, shellStep } from '../../../src/text/print/advice.ts';
 import { patience } from '../../support/patience.ts';
 import { t0 } from '../../support/inspect/leases.ts';

@@ -20,8 +20,8 @@ import { resultOf } from '../../support/commands/io.ts';
 import { runDiagnoseCommand } from '../../../src/commands/diagnose/diagnose.ts';
 import { emptySummary, summaryConfigMapRef, summaryDataKey } from '../../../src/features/summary/summary.ts';
 import { objectPath } from '../../../src/kube-client/paths.ts';
-import { renderProtectionBanner } from '../../../src/commands/ui/banner.ts';
-import { shownProtectionOf } from '../../../src/commands/ui/live-locks.ts';
+import { renderProtectionBanner } from '../../../src/extras/live-page/banner.ts';
+import { shownProtectionOf } from '../../../src/extras/live-page/live-locks.ts';
 import { assessCluster } from '../../../src/inspect/cluster/checks/assessment.ts';
 import { readClusterSnapshot } from '../../../src/inspect/cluster/reading/read-cluster.ts';
 

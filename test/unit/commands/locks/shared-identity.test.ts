@@ -1,8 +1,8 @@
 /** What `locks`, `status` and the page make of the Event that replicas keep for a shared identity. */
 import { expect, it, onTestFinished } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import { renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
-import { LiveLocks } from '../../../../src/commands/ui/live-locks.ts';
+import { renderLockDetailPage } from '../../../../src/extras/live-page/lock-page.ts';
+import { LiveLocks } from '../../../../src/extras/live-page/live-locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';

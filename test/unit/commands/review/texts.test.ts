@@ -1,7 +1,7 @@
 /** The text of `review` and `ui` in each state of a cluster. Read the files in texts/ when they change. */
 import { expect, test } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { serveUi } from '../../../../src/commands/ui/server.ts';
+import { serveUi } from '../../../../src/extras/live-page/server.ts';
 import { summaryConfigMapRef } from '../../../../src/features/summary/summary.ts';
 import { ownVersion } from '../../../../src/runtime/version.ts';
 import { fakeIo, sources } from '../../../support/commands/review.ts';

@@ -7,8 +7,8 @@ import { renderExplanation } from '../../../../../src/commands/explain/render.ts
 import { locksHeadline } from '../../../../../src/commands/locks/locks-summary.ts';
 import { LocksPrinter } from '../../../../../src/commands/locks/locks-table.ts';
 import { statusTable } from '../../../../../src/commands/status/table.ts';
-import { renderProtectionBanner } from '../../../../../src/commands/ui/banner.ts';
-import { renderLockListPage } from '../../../../../src/commands/ui/page.ts';
+import { renderProtectionBanner } from '../../../../../src/extras/live-page/banner.ts';
+import { renderLockListPage } from '../../../../../src/extras/live-page/page.ts';
 import { LockHistoryStore } from '../../../../../src/inspect/locks/lock-store.ts';
 import { assessCluster, shouldStatusFail } from '../../../../../src/inspect/cluster/checks/assessment.ts';
 import { protectionAnswerLabels } from '../../../../../src/inspect/cluster/checks/answer.ts';
@@ -17,7 +17,7 @@ import { lockExplanationOf } from '../../../../../src/commands/explain/explanati
 import { explanationInputsIn } from '../../../../../src/commands/explain/subject.ts';
 import { lockListingOf } from '../../../../../src/commands/locks/lock-listing.ts';
 import { clusterStatusOf } from '../../../../../src/commands/status/report.ts';
-import { shownProtectionOf } from '../../../../../src/commands/ui/live-locks.ts';
+import { shownProtectionOf } from '../../../../../src/extras/live-page/live-locks.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import { emptyProtectionCounts } from '../../../../../src/features/protection/protection.ts';
 import {

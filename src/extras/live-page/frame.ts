@@ -5,7 +5,7 @@ import {
   escapeHtml,
   formatMoment,
   formatTimeOfDay,
-} from '../review/drawing/html-text.ts';
+} from '../../commands/review/drawing/html-text.ts';
 import { renderProtectionBanner } from './banner.ts';
 import { hasExpired, untilExpired } from './claim.ts';
 import type { UiPageContent } from './live-locks.ts';

@@ -7,17 +7,22 @@ import { formatTimeSpan } from '../../core/time/span.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { describeOutcome, describeWriter } from '../../inspect/logs/rejections.ts';
-import { theftLines, withoutLeaseNote } from '../locks/locks-summary.ts';
-import { renderTimelineFigure } from '../review/drawing/figure.ts';
-import { renderHolderTable } from '../review/drawing/html-tables.ts';
-import { backticksToHtmlCode, escapeHtml, formatMoment, nameToHtml } from '../review/drawing/html-text.ts';
-import { explainRejection } from '../review/story.ts';
+import { theftLines, withoutLeaseNote } from '../../commands/locks/locks-summary.ts';
+import { renderTimelineFigure } from '../../commands/review/drawing/figure.ts';
+import { renderHolderTable } from '../../commands/review/drawing/html-tables.ts';
+import {
+  backticksToHtmlCode,
+  escapeHtml,
+  formatMoment,
+  nameToHtml,
+} from '../../commands/review/drawing/html-text.ts';
+import { explainRejection } from '../../commands/review/story.ts';
 import { untilExpired } from './claim.ts';
 import { renderEarlierLink, renderFrame, renderNotes } from './frame.ts';
 import { holderLabel, protectionLabel, type ShownLock, type UiPageContent } from './live-locks.ts';
 import { leadsSinceMs, periodToDraw, timelineToDraw, timeWindowStartMs } from './period.ts';
 import { parseQuery, pathOf, rootFrom, urlOf, type Query } from './query.ts';
-import { lossExplainer } from '../../extras/diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../diagnosis/timeline-losses.ts';
 
 /** LIMIT: a lock's page lists this many rejections at a time, so that its updates stay small. */
 const pageLength = 100;

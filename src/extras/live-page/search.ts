@@ -1,7 +1,7 @@
 /** The search of the live page. It finds a lock or a holder in each form that lockwarden and kubectl print. Pure. */
 import { LockwardenError } from '../../runtime/errors.ts';
-import { parseLockArgument, type ParsedLockArgument } from '../cli/lock-name.ts';
-import { holderCell } from '../locks/locks-columns.ts';
+import { parseLockArgument, type ParsedLockArgument } from '../../commands/cli/lock-name.ts';
+import { holderCell } from '../../commands/locks/locks-columns.ts';
 import type { ShownLock } from './live-locks.ts';
 import type { Query } from './query.ts';
 

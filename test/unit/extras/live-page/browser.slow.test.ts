@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { renderTimelinePage } from '../../../../src/commands/review/drawing/html.ts';
-import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
+import { serveUi, type RunningUiServer } from '../../../../src/extras/live-page/server.ts';
 import { timeCoverageOf } from '../../../../src/features/summary/coverage.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';

@@ -1,6 +1,6 @@
 /** Which connections to the live page come from another user of the machine. */
 import { describe, expect, it } from 'vitest';
-import { isFromAnotherUser } from '../../../../src/commands/ui/other-users.ts';
+import { isFromAnotherUser } from '../../../../src/extras/live-page/other-users.ts';
 
 const heading =
   '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode';

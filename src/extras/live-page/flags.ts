@@ -1,4 +1,4 @@
-import { type CliCommand, allNamespacesFlag } from '../cli/command.ts';
+import { type CliCommand, allNamespacesFlag } from '../../commands/cli/command.ts';
 
 const uiHelp = `
 Examples:

@@ -1,5 +1,5 @@
 /** Marks the parts of the live page that are true only while their data is new, such as "protected", so that they can expire. */
-import { escapeHtml } from '../review/drawing/html-text.ts';
+import { escapeHtml } from '../../commands/review/drawing/html-text.ts';
 import type { UiPageContent } from './live-locks.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** Renders the banner that says whether the cluster is protected, as `lockwarden status` does. */
 import { protectionAnswerLabels, type IsProtectedAnswer } from '../../inspect/cluster/checks/answer.ts';
 import type { ShownProtection } from './live-locks.ts';
-import { backticksToHtmlCode, escapeHtml } from '../review/drawing/html-text.ts';
+import { backticksToHtmlCode, escapeHtml } from '../../commands/review/drawing/html-text.ts';
 import { leasesOnlyReason, leasesOnlyRemedy } from '../../policy/leases-only.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 

@@ -1,5 +1,5 @@
 /** The CSS of `lockwarden ui`. */
-import { timelineCss } from '../review/drawing/html.ts';
+import { timelineCss } from '../../commands/review/drawing/html.ts';
 
 export const uiPageCss = `${timelineCss}
 :root { --accent: #2f6f9f; } @media (prefers-color-scheme: dark) { :root { --accent: #7db7e0; } }

@@ -3,16 +3,16 @@ import { appendFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
-import { serveUi } from '../../src/commands/ui/server.ts';
-import { rejectionLine } from '../support/inspect/log-lines.ts';
-import { startChromium } from '../support/chromium.ts';
-import { createTestNamespace } from '../support/identities.ts';
-import { createCandidate } from './support/candidate.ts';
-import { Installation } from './support/installation.ts';
-import { mergePatch } from './support/requests.ts';
-import { microTime } from '../support/kube-client/cluster.ts';
-import { tempFile } from '../support/commands/review.ts';
-import { processIo } from '../../src/commands/cli/io.ts';
+import { serveUi } from '../../../../src/extras/live-page/server.ts';
+import { rejectionLine } from '../../../support/inspect/log-lines.ts';
+import { startChromium } from '../../../support/chromium.ts';
+import { createTestNamespace } from '../../../support/identities.ts';
+import { createCandidate } from '../../support/candidate.ts';
+import { Installation } from '../../support/installation.ts';
+import { mergePatch } from '../../support/requests.ts';
+import { microTime } from '../../../support/kube-client/cluster.ts';
+import { tempFile } from '../../../support/commands/review.ts';
+import { processIo } from '../../../../src/commands/cli/io.ts';
 
 const patience = { timeout: 60_000 };
 

@@ -20,7 +20,7 @@ import { createKubeClient } from '../../kube-client/client.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { printable } from '../../text/print/text.ts';
 import { recordTextLengthMax } from '../../webhook/log/record-schema.ts';
-import { ownNamespaceOf } from '../cli/own-namespace.ts';
+import { ownNamespaceOf } from '../../commands/cli/own-namespace.ts';
 import { CurrentCluster, type FirstRead } from './current-cluster.ts';
 import { heldSinceMs } from './held-since.ts';
 

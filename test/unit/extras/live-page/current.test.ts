@@ -2,11 +2,15 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import { FollowedLogs } from '../../../../src/commands/ui/followed-logs.ts';
-import { heldSinceMs } from '../../../../src/commands/ui/held-since.ts';
-import { LiveLocks, type ShownLock, type UiPageContent } from '../../../../src/commands/ui/live-locks.ts';
-import { notFoundPage, renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
-import { renderLockListPage } from '../../../../src/commands/ui/page.ts';
+import { FollowedLogs } from '../../../../src/extras/live-page/followed-logs.ts';
+import { heldSinceMs } from '../../../../src/extras/live-page/held-since.ts';
+import {
+  LiveLocks,
+  type ShownLock,
+  type UiPageContent,
+} from '../../../../src/extras/live-page/live-locks.ts';
+import { notFoundPage, renderLockDetailPage } from '../../../../src/extras/live-page/lock-page.ts';
+import { renderLockListPage } from '../../../../src/extras/live-page/page.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';

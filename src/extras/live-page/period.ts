@@ -1,10 +1,10 @@
 /** Computes the period that the timelines of `lockwarden ui` show. Pure. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 import { spanningPeriodOf, subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
-import { formatMoment } from '../review/drawing/html-text.ts';
+import { formatMoment } from '../../commands/review/drawing/html-text.ts';
 import { uiHistoryMs } from './followed-logs.ts';
 import { protectionLabel, rowLabels, type ShownLock, type UiPageContent } from './live-locks.ts';
-import { lossExplainer } from '../../extras/diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../diagnosis/timeline-losses.ts';
 
 /** The time windows that the user can choose, by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {

@@ -4,7 +4,7 @@ import { parsePort } from '../../webhook/replica/config.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { listenOn } from '../../webhook/https/listen.ts';
-import { logSourcesOf, withCaveatsPrinted, type SourceFlags } from '../cli/review-io.ts';
+import { logSourcesOf, withCaveatsPrinted, type SourceFlags } from '../../commands/cli/review-io.ts';
 import { createPageKey, pathBehindKey } from './key.ts';
 import { isFromAnotherUser } from './other-users.ts';
 import { uiPageCss } from './assets.ts';
@@ -12,7 +12,7 @@ import { refreshScript } from './refresh-script.ts';
 import { LiveLocks } from './live-locks.ts';
 import { notFoundPage, renderLockDetailPage } from './lock-page.ts';
 import { renderLockListPage } from './page.ts';
-import type { CommandIo } from '../cli/io.ts';
+import type { CommandIo } from '../../commands/cli/io.ts';
 
 export interface UiOptions extends Omit<SourceFlags, 'cluster' | 'since' | 'until'> {
   readonly port: string;

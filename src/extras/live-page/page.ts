@@ -9,8 +9,13 @@ import { findingCodes, needsAttention } from '../../inspect/locks/finding-codes.
 import { shownFindingsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import { mergeRepeats, outcomeLabels } from '../../inspect/logs/rejections.ts';
-import { renderTimelineLegend, renderTimelineStrip } from '../review/drawing/figure.ts';
-import { escapeHtml, formatMoment, formatTimeOfDay, nameToHtml } from '../review/drawing/html-text.ts';
+import { renderTimelineLegend, renderTimelineStrip } from '../../commands/review/drawing/figure.ts';
+import {
+  escapeHtml,
+  formatMoment,
+  formatTimeOfDay,
+  nameToHtml,
+} from '../../commands/review/drawing/html-text.ts';
 import { untilExpired } from './claim.ts';
 import { renderEarlierLink, renderFrame, renderNotes } from './frame.ts';
 import { holderLabel, protectionLabel, rowLabels, type ShownLock, type UiPageContent } from './live-locks.ts';

@@ -2,12 +2,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { renderHolderTable } from '../../../../src/commands/review/drawing/html-tables.ts';
 import { formatMoment } from '../../../../src/commands/review/drawing/html-text.ts';
-import type { UiPageContent } from '../../../../src/commands/ui/live-locks.ts';
-import { renderLockDetailPage } from '../../../../src/commands/ui/lock-page.ts';
-import { renderLockListPage } from '../../../../src/commands/ui/page.ts';
-import { parseQuery } from '../../../../src/commands/ui/query.ts';
-import { searchLocks } from '../../../../src/commands/ui/search.ts';
-import { serveUi } from '../../../../src/commands/ui/server.ts';
+import type { UiPageContent } from '../../../../src/extras/live-page/live-locks.ts';
+import { renderLockDetailPage } from '../../../../src/extras/live-page/lock-page.ts';
+import { renderLockListPage } from '../../../../src/extras/live-page/page.ts';
+import { parseQuery } from '../../../../src/extras/live-page/query.ts';
+import { searchLocks } from '../../../../src/extras/live-page/search.ts';
+import { serveUi } from '../../../../src/extras/live-page/server.ts';
 import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
@@ -16,7 +16,7 @@ import { hourMs, t0 } from '../../../support/inspect/leases.ts';
 import { rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { kubeconfigText, startFakeApiServer } from '../../../support/kube-client/fake-api-server.ts';
 import { patience } from '../../../support/patience.ts';
-import { afterRollout, clockAtT0, install, row } from '../review/support/installation.ts';
+import { afterRollout, clockAtT0, install, row } from '../../commands/review/support/installation.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
 
 const now = { holder: null, sinceMs: null, expiredMs: null };
