@@ -125,7 +125,7 @@ export default defineConfig({
         'src/{certificates,diagnosis,enforcing,features,history,kube-client,policy,runtime,webhook}/**/*.ts',
       ],
       excludeFiles: [
-        'src/features/read-api/replica/{handler,rejection-stream}.ts',
+        'src/extras/read-api/replica/{handler,rejection-stream}.ts',
         'src/kube-client/{agent,client,deadline,local-address,tcp,login/exec-plugin,login/oidc,login/stored-login}.ts',
         'src/runtime/{ports,until}.ts',
         'src/webhook/https/{app,body,delivery,health,https}.ts',

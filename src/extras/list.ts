@@ -22,7 +22,7 @@ export const extras: readonly Extra[] = [
   { name: 'live-page', commands: () => import('./live-page/commands.ts') },
   {
     name: 'read-api',
-    replica: () => import('../features/read-api/replica/plug-in.ts'),
+    replica: () => import('./read-api/replica/plug-in.ts'),
     commands: () => import('./read-api/commands.ts'),
   },
   { name: 'demo', commands: () => import('./demo/commands.ts') },

@@ -10,7 +10,7 @@ import type { Argument, Command, Option } from 'commander';
 import { parse } from 'yaml';
 
 import { buildCommandTree } from '../../src/commands/program.ts';
-import { queryParameters } from '../../src/features/read-api/replica/query.ts';
+import { queryParameters } from '../../src/extras/read-api/replica/query.ts';
 import { readApiRoot } from '../../src/webhook/replica/names.ts';
 import { exported } from '../../test/project/monitoring/exported.ts';
 import { files, read, root } from '../../test/project/style/tree.ts';

@@ -28,13 +28,13 @@ const printers: Readonly<Record<string, readonly string[]>> = {
   'commands/review/timeline.ts formatTimelineJson': ['review timeline'],
   'commands/status/status.ts runStatusCommand': ['status'],
   'commands/test/report/json.ts jsonReportOf': ['test'],
-  'features/read-api/replica/rejection-stream.ts #write': ['read API, watch'],
+  'extras/read-api/replica/rejection-stream.ts #write': ['read API, watch'],
 };
 
 /** Has the present keys, one on each line, so that a new one shows in a diff. */
 export const outputKeysPath = 'test/compatibility/output-keys.txt';
 
-const pages = 'features/read-api/replica/pages.ts';
+const pages = 'extras/read-api/replica/pages.ts';
 
 /** Lines such as `locks: .locks[].holder`, sorted. @throws if the source prints JSON in a place that `printers` does not name */
 export function outputKeys({ program, checker }: Source): readonly string[] {
@@ -95,7 +95,7 @@ function readApiValues(program: Program): readonly Value[] {
     // Only a list of rejections has the summary's rows.
     ...list('locks', 'lockPage').filter(([, node]) => !node.getText().includes('{ saved }')),
     ...list('rejections', 'rejectionPage'),
-    ['read API, errors: ', returnedBy('features/read-api/replica/status-error.ts toStatus')],
+    ['read API, errors: ', returnedBy('extras/read-api/replica/status-error.ts toStatus')],
   ];
 }
 

@@ -1,5 +1,5 @@
 # Additional permissions for the read API: authenticate a token, authorize its user, and read the cluster's signing keys.
-# test/integration/read-api.test.ts compares them with the requests that it makes.
+# test/integration/extras/read-api/read-api.test.ts compares them with the requests that it makes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

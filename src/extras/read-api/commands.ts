@@ -11,7 +11,7 @@ export function plugIn(): void {
   liveSources.add(async () => ({ liveSource: (await loadSource()).readApiSource }));
 }
 
-const loadSource = () => import('../../inspect/logs/read-api.ts');
+const loadSource = () => import('./source.ts');
 
 function addToReaders(command: CliCommand): void {
   if (readers.includes(command.fullName)) addLiveFlags(command);

@@ -4,7 +4,7 @@ import { createServer as createHttpsServer } from 'node:https';
 import { createServer, type Server, type Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { listRejections } from '../../../src/inspect/logs/read-api-client.ts';
+import { listRejections } from '../../../src/extras/read-api/client.ts';
 import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
 import { connectTcp } from '../../../src/kube-client/tcp.ts';
 import {

@@ -15,7 +15,7 @@ import { pinCluster } from '../../../../src/commands/install/kubectl.ts';
 import { withKubeClient } from '../../../../src/inspect/cluster/reading/connect.ts';
 import { kubeConfigWithToken } from '../../../../src/kube-client/login/identity.ts';
 import { loadKubeconfig, requireUnpipedKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
-import { openPortForward } from '../../../../src/kube-client/port-forward.ts';
+import { openPortForward } from '../../../../src/extras/read-api/port-forward.ts';
 import { isInstalled } from '../../../../tools/run.ts';
 import { authority, leaf, type Issued } from '../../../support/chains.ts';
 import {

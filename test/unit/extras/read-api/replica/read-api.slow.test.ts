@@ -2,7 +2,7 @@ import type * as Crypto from 'node:crypto';
 import { Agent } from 'node:https';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { LockRef } from '../../../../../src/core/lock.ts';
-import { readApiLimits } from '../../../../../src/features/read-api/replica/limits.ts';
+import { readApiLimits } from '../../../../../src/extras/read-api/replica/limits.ts';
 import { countsOf, valueOf } from '../../../../support/webhook/https.ts';
 import { recordOf, report } from './support/records.ts';
 import { startServing, type Reply, type Serving } from '../../../../support/features/read-api.ts';

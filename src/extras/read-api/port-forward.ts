@@ -4,10 +4,10 @@ import { Duplex, PassThrough, Writable } from 'node:stream';
 import type { KubeConfig } from '@kubernetes/client-node';
 // PortForward is imported from its own file, so that commands without a port-forward need not load a WebSocket library.
 import { PortForward } from '@kubernetes/client-node/dist/portforward.js';
-import { createAgent, throughAgent } from './agent.ts';
-import { RequestDeadline } from './deadline.ts';
-import { KubeError, networkMessageOf, throughProxy } from './errors.ts';
-import { objectAt } from '../core/locks/json.ts';
+import { createAgent, throughAgent } from '../../kube-client/agent.ts';
+import { RequestDeadline } from '../../kube-client/deadline.ts';
+import { KubeError, networkMessageOf, throughProxy } from '../../kube-client/errors.ts';
+import { objectAt } from '../../core/locks/json.ts';
 
 interface PortForwardTarget {
   readonly namespace: string;

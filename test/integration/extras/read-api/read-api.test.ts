@@ -6,28 +6,28 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
-import { serveUi } from '../../src/extras/live-page/server.ts';
-import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
-import type { ControlPlane } from '../support/audited-plane.ts';
-import { fakeIo, sources } from '../support/commands/review.ts';
-import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
-import { createCandidate } from './support/candidate.ts';
-import { objectsWith } from '../../tools/render.ts';
-import { startAuditedCluster } from './support/cluster.ts';
-import { getText } from './support/https.ts';
-import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
-import { issueToken, publishedBundle, readApi, type Reply } from './support/read-api.ts';
-import { bindClusterRole, nameOf } from './support/requests.ts';
-import { grantsOf, unused, usesIn } from './support/permissions.ts';
+import { serveUi } from '../../../../src/extras/live-page/server.ts';
+import type { KubeClient } from '../../../../src/kube-client/client.ts';
+import { listAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { writeRejectedLogMessage } from '../../../../src/webhook/log/record.ts';
+import type { ControlPlane } from '../../../support/audited-plane.ts';
+import { fakeIo, sources } from '../../../support/commands/review.ts';
+import { createTestNamespace, type TestNamespace } from '../../../support/identities.ts';
+import { createCandidate } from '../../support/candidate.ts';
+import { objectsWith } from '../../../../tools/render.ts';
+import { startAuditedCluster } from '../../support/cluster.ts';
+import { getText } from '../../support/https.ts';
+import { Applier, kubeconfigOfServiceAccount } from '../../support/manifests.ts';
+import { issueToken, publishedBundle, readApi, type Reply } from '../../support/read-api.ts';
+import { bindClusterRole, nameOf } from '../../support/requests.ts';
+import { grantsOf, unused, usesIn } from '../../support/permissions.ts';
 import {
   onAnyPort,
   runLockwarden,
   startServe,
   untilInCharge,
   type ServeProcess,
-} from './support/serve-process.ts';
+} from '../../support/serve-process.ts';
 
 const rejections = '/apis/review/v1/rejections';
 const serviceAccount = 'system:serviceaccount:lockwarden-system:lockwarden';

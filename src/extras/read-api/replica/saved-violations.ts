@@ -3,8 +3,8 @@ import type { KubeClient } from '../../../kube-client/client.ts';
 import { nullOnKubeError } from '../../../kube-client/errors.ts';
 import { get } from '../../../kube-client/requests.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { parseSummary, summaryConfigMapRef } from '../../summary/summary.ts';
-import { savedViolationsIn, type SavedViolation } from '../../summary/saved.ts';
+import { parseSummary, summaryConfigMapRef } from '../../../features/summary/summary.ts';
+import { savedViolationsIn, type SavedViolation } from '../../../features/summary/saved.ts';
 import { AnswerCache } from './answer-cache.ts';
 import type { ReadQuery } from './query.ts';
 

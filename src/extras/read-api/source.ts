@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { isKubeError, KubeError, nullOnErrorKind, redactUrlCredentials } from '../../kube-client/errors.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import type { Pod } from '../../kube-client/objects.ts';
-import { openPortForward } from '../../kube-client/port-forward.ts';
+import { openPortForward } from './port-forward.ts';
 import { hostAndPortOf } from '../../kube-client/proxy.ts';
 import { get } from '../../kube-client/requests.ts';
 import { configMaps } from '../../kube-client/resources.ts';
@@ -16,13 +16,18 @@ import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts'
 import { caConfigMapName, readApiAudience } from '../../webhook/replica/names.ts';
 import { unreadableFileError } from '../../text/input/files.ts';
 import { inlineStep } from '../../text/print/advice.ts';
-import type { LogCollector } from './collector.ts';
-import { parseBareViolation, type LoggedViolation } from './entry.ts';
-import { permanentErrors, replicaPodOf } from './pod-logs.ts';
-import * as api from './read-api-client.ts';
-import { repeatKey } from './rejections.ts';
-import { readingStartOf, type LogSession, type ReplicaRef, type ReplicaSource } from './source.ts';
-import { totalsOfSummary } from './totals.ts';
+import type { LogCollector } from '../../inspect/logs/collector.ts';
+import { parseBareViolation, type LoggedViolation } from '../../inspect/logs/entry.ts';
+import { permanentErrors, replicaPodOf } from '../../inspect/logs/pod-logs.ts';
+import * as api from './client.ts';
+import { repeatKey } from '../../inspect/logs/rejections.ts';
+import {
+  readingStartOf,
+  type LogSession,
+  type ReplicaRef,
+  type ReplicaSource,
+} from '../../inspect/logs/source.ts';
+import { totalsOfSummary } from '../../inspect/logs/totals.ts';
 import { requestToken } from '../../kube-client/login/identity.ts';
 
 interface Replica extends ReplicaRef, api.ReadApiEndpoint {

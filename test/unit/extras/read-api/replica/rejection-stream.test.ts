@@ -1,12 +1,12 @@
 import { Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { readApiLimits } from '../../../../../src/features/read-api/replica/limits.ts';
-import { StatusError } from '../../../../../src/features/read-api/replica/status-error.ts';
+import { readApiLimits } from '../../../../../src/extras/read-api/replica/limits.ts';
+import { StatusError } from '../../../../../src/extras/read-api/replica/status-error.ts';
 import {
   RejectionStream,
   type RejectionSubscription,
-} from '../../../../../src/features/read-api/replica/rejection-stream.ts';
+} from '../../../../../src/extras/read-api/replica/rejection-stream.ts';
 import { recordOf, report } from './support/records.ts';
 import { createContext, t0, type TestContext } from '../../../../support/features/read-api.ts';
 

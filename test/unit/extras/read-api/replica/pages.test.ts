@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ContinueTokenCipher } from '../../../../../src/features/read-api/replica/continue-tokens.ts';
-import { listPageOf } from '../../../../../src/features/read-api/replica/pages.ts';
-import { parseReadQuery } from '../../../../../src/features/read-api/replica/query.ts';
+import { ContinueTokenCipher } from '../../../../../src/extras/read-api/replica/continue-tokens.ts';
+import { listPageOf } from '../../../../../src/extras/read-api/replica/pages.ts';
+import { parseReadQuery } from '../../../../../src/extras/read-api/replica/query.ts';
 import { RecentRejectionsStore } from '../../../../../src/webhook/log/recent-rejections.ts';
 
 it.each(['locks', 'rejections'] as const)(

@@ -3,12 +3,12 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import {
   Authorizer,
   type AuthenticatedCaller,
-} from '../../../../../src/features/read-api/replica/authorizer.ts';
-import { readApiLimits } from '../../../../../src/features/read-api/replica/limits.ts';
+} from '../../../../../src/extras/read-api/replica/authorizer.ts';
+import { readApiLimits } from '../../../../../src/extras/read-api/replica/limits.ts';
 import {
   unauthorizedError,
   type StatusError,
-} from '../../../../../src/features/read-api/replica/status-error.ts';
+} from '../../../../../src/extras/read-api/replica/status-error.ts';
 import { countsOf } from '../../../../support/webhook/https.ts';
 import {
   audience,
