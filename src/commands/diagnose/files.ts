@@ -1,5 +1,4 @@
 /** Reads the evidence for `lockwarden diagnose` from the log files and audit logs that the user names. */
-import { createReadStream } from 'node:fs';
 import { parseLockRef, describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
 import type { WriterRun } from '../../inspect/audit-logs/audited-locks.ts';
 import { isCandidateFact, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
@@ -14,7 +13,7 @@ import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../insp
 import { PolicyTestRequests } from '../../inspect/audit-logs/audit-tests.ts';
 import { PodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
 import { IncidentAudit } from '../../inspect/audit-logs/incident-audit.ts';
-import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
+import { inputFileName, readLogFile, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { longLinesMessage } from '../../text/input/looks-like.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun } from '../../text/print/words.ts';
@@ -95,7 +94,7 @@ async function readLogs(
   const newest = new NewestRecords(isWanted);
   const seen: TimePeriod[] = [];
   for (const file of new Set(logs)) {
-    const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : createReadStream(file));
+    const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : readLogFile(file));
     const log = await readLogAsEvidence(evidence, chunks, { file, pod: null, nowMs }, (record) =>
       newest.add(record),
     );

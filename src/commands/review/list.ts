@@ -68,6 +68,8 @@ export async function listViolations(
   const ofAllKinds = await readPeriod(sources, withCaveatsPrinted(io), {
     level,
     filters,
+    // A change of holder matters here only as proof to `--fail-on` that the lock exists.
+    skipsChanges: lock === null || failOn.length === 0,
     onEntry(entry) {
       isLockRecorded ||= namesLock(entry, lock);
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;

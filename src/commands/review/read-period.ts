@@ -91,7 +91,14 @@ export function isLeftOutDryRun({ kind, record }: LockLogEntry, { dryRuns }: Log
 
 async function readFrom(
   session: LogSession,
-  { onEntry, onLoss, needsChanges = false, filters = {}, level = 'info' }: LogEntryListeners,
+  {
+    onEntry,
+    onLoss,
+    skipsChanges = false,
+    needsChanges = false,
+    filters = {},
+    level = 'info',
+  }: LogEntryListeners,
 ): Promise<PeriodReading> {
   const { options: sources, io } = session;
   const { period } = sources;
@@ -114,7 +121,7 @@ async function readFrom(
     changes.logged += 1;
     if (!overlap.runThatSaved(entry)) changes.unsaved += 1;
   };
-  const collector = new LogCollector({ onEntry: count, onLoss });
+  const collector = new LogCollector({ onEntry: count, onLoss, skipsChanges });
 
   const logs = await tryReadLogs(session, collector, { hasSummary: isFound });
   for (const caveat of caveats) io.onCaveat(caveat);

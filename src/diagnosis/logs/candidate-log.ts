@@ -3,10 +3,11 @@ import { stripVTControlCharacters } from 'node:util';
 import { csvCellsOf } from '../../text/input/csv.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import type { DiagnosisEvidence } from '../evidence/evidence.ts';
-import { matchingEntries, messageKey, logLevelPattern, type LogEntry } from './entries.ts';
-import { toOneZone, timestampOfLogLine, type LogLineTimestamp } from './line-time.ts';
+import { matchingEntries, messageKey, logLevelPattern, type EntryHeader, type LogEntry } from './entries.ts';
+import { toOneZone, timestampOfLogLine, type LogLineTimestamp } from '../../text/input/line-time.ts';
 import { addProcessEvidence, type DatedRemark } from './process-log.ts';
 import {
+  classifyRemark,
   errorMessageIn,
   relevantLinePattern,
   parseRemark,
@@ -41,7 +42,7 @@ export interface CandidateLogStatistics {
 }
 
 /** A relevant line, which is kept until the whole log is read. */
-interface KeptLine extends Omit<LogEntry, 'text'> {
+interface KeptLine extends EntryHeader {
   readonly line: number;
   remark: Remark | null;
   readonly sign: { readonly about: ControlPlaneFaultKind; readonly message: string } | null;
@@ -83,7 +84,7 @@ export class CandidateLogReader {
     const line = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
     if (this.#lines === 0) this.#columns = columnsOf(line);
     const isPartOfError = this.#joinWrappedError(line) || this.#takeLaterError(line);
-    if (!isPartOfError && relevantLinePattern.test(line))
+    if (!isPartOfError)
       for (const entry of matchingEntries(this.#asRecord(line), relevantLinePattern, this.#origin.nowMs))
         this.#keep(entry);
     this.skip(line);
@@ -123,14 +124,15 @@ export class CandidateLogReader {
     return { election, signs, dropped: this.#dropped, period };
   }
 
-  #keep({ text, time, source, pod }: LogEntry): void {
+  #keep({ text, header }: LogEntry): void {
+    if (this.#kept.length >= this.#keptMax) {
+      if ((classifyRemark(text) ?? controlPlaneFaultIn(text)) !== null) this.#dropped += 1;
+      return;
+    }
     const remark = parseRemark(text);
     const about = remark === null || remark.isVague ? controlPlaneFaultIn(text) : null;
     if (remark === null && about === null) return;
-    if (this.#kept.length >= this.#keptMax) {
-      this.#dropped += 1;
-      return;
-    }
+    const { time, source, pod } = header();
     const sign = about && {
       about,
       message: errorMessageIn(
@@ -171,9 +173,9 @@ export class CandidateLogReader {
     return hasAdded;
   }
 
-  /** Converts a row of a CSV or TSV export to JSON. Lines of other logs stay as they are. */
+  /** Converts a relevant row of a CSV or TSV export to JSON. Lines of other logs stay as they are. */
   #asRecord(line: string): string {
-    if (this.#columns === null) return line;
+    if (this.#columns === null || !relevantLinePattern.test(line)) return line;
     const { names, separator } = this.#columns;
     const cells = csvCellsOf(line, separator);
     // With the wrong number of cells, the line is part of a message of several lines.

@@ -5,11 +5,20 @@
 import { workloadOf } from '../../core/holder/pod-names.ts';
 import { findJsonRecords } from '../../text/input/log-records.ts';
 import { parseJson, type JsonObject } from '../../core/locks/json.ts';
-import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';
+import {
+  parseTimestampValue,
+  findTimestampInText,
+  type LogLineTimestamp,
+} from '../../text/input/line-time.ts';
 
 export interface LogEntry {
   /** The message, followed by its structured fields as `key="value"`. */
   readonly text: string;
+  /** Finds when and by whom it was logged. This is slow, and needless for an entry that is only counted. */
+  readonly header: () => EntryHeader;
+}
+
+export interface EntryHeader {
   readonly time: LogLineTimestamp | null;
   /** The pod or systemd unit, which tells apart the processes in one file. Empty if the line does not say. */
   readonly source: string;
@@ -23,11 +32,11 @@ const prefixMax = 400;
 
 /** Extracts the entries that match `wanted` from one line. A line of JSON may contain several. */
 export function matchingEntries(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
+  const at = line.search(wanted);
+  if (at === -1) return [];
   const list = line.startsWith('[{') ? parseJson(line) : undefined;
   if (Array.isArray(list))
     return list.flatMap((each) => matchingEntries(JSON.stringify(each), wanted, nowMs));
-  const at = line.search(wanted);
-  if (at === -1) return [];
   const jsonAt = line.search(/\{\s*\\*"/);
   const isMessage = (value: unknown): boolean =>
     typeof value === 'string' && !/^[^{]{0,80}\{"/.test(value) && wanted.test(value.slice(0, textMax));
@@ -36,17 +45,18 @@ export function matchingEntries(line: string, wanted: RegExp, nowMs: number): re
       ? findJsonRecords(line, (record) => Object.values(record).some(isMessage))
       : 'none';
   const prefix = line.slice(0, Math.min(prefixMax, typeof records === 'string' ? at : jsonAt));
-  const origin = originOf(prefix, typeof records === 'string' ? '' : line);
+  const origin = () => originOf(prefix, typeof records === 'string' ? '' : line);
   if (typeof records === 'string') {
     const text = line.slice(0, textMax);
-    return [{ text, time: findTimestampInText(prefix, nowMs) ?? timeOfField(text), ...origin }];
+    const time = () => findTimestampInText(prefix, nowMs) ?? timeOfField(text);
+    return [{ text, header: () => ({ time: time(), ...origin() }) }];
   }
   return records.map(({ value, writtenAt }) => {
     const text = textOf(value);
-    const inText = findTimestampInText(text.slice(0, Math.min(prefixMax, text.search(wanted))), nowMs);
-    const time =
-      timeOfRecord(value) ?? parseTimestampValue(writtenAt) ?? findTimestampInText(prefix, nowMs) ?? inText;
-    return { text, time, ...origin };
+    const inText = () => findTimestampInText(text.slice(0, Math.min(prefixMax, text.search(wanted))), nowMs);
+    const time = () =>
+      timeOfRecord(value) ?? parseTimestampValue(writtenAt) ?? findTimestampInText(prefix, nowMs) ?? inText();
+    return { text, header: () => ({ time: time(), ...origin() }) };
   });
 }
 
@@ -96,7 +106,7 @@ const ofNames = new RegExp(
 );
 
 /** Finds the pod or systemd unit that wrote a line, in its prefix or its JSON. */
-function originOf(prefix: string, json: string): Pick<LogEntry, 'source' | 'pod'> {
+function originOf(prefix: string, json: string): Pick<EntryHeader, 'source' | 'pod'> {
   const named = ofKubectl.exec(prefix) ?? ofField.exec(json);
   if (named !== null) return { source: named[0], pod: named[1] ?? null };
   const unit = (ofJournal.exec(prefix) ?? ofHostField.exec(json))?.[1];

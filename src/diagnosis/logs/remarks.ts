@@ -4,7 +4,7 @@ import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from 
 import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
 import { classifyRequestError, shortenedError, type LockRequestErrorKind } from '../evidence/failure.ts';
 import { unknownLockName, type PartialLockName } from '../evidence/lock-names.ts';
-import { findTimestampInText } from './line-time.ts';
+import { findTimestampInText } from '../../text/input/line-time.ts';
 import {
   libraryWordings,
   faultWordings,
@@ -31,23 +31,21 @@ export interface Remark {
   readonly renewedMs: number | null;
 }
 
-const anyOf = (patterns: readonly RegExp[]): RegExp =>
-  new RegExp(patterns.map(({ source }) => source).join('|'), 'i');
-
 const wordings = [false, true].flatMap((isVague) =>
   remarkKinds.flatMap((step) =>
     libraryWordings.flatMap(({ name, says, isVague: isItVague = false }) => {
       const pattern = says[step];
       return isItVague === isVague && pattern
-        ? [{ step, isVague, client: name, pattern: anyOf([pattern]) }]
+        ? [{ step, isVague, client: name, pattern: new RegExp(pattern, 'i') }]
         : [];
     }),
   ),
 );
-const subjects = faultWordings.map(([subject, pattern]) => ({ subject, pattern: anyOf([pattern]) }));
+const subjects = faultWordings.map(([subject, pattern]) => ({ subject, pattern: new RegExp(pattern, 'i') }));
+const anyWording = [...wordings, ...subjects].map(({ pattern }) => pattern.source).join('|');
 
-/** Matches every line that may be about an election or a fault of the control plane. Others can be skipped without parsing. */
-export const relevantLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
+/** Matches every line that may be about an election or a fault of the control plane. The lookahead passes quickly over timestamps. */
+export const relevantLinePattern = new RegExp(`(?=.?[a-z])(?:${anyWording})`, 'i');
 
 const failingSteps: readonly RemarkKind[] = [
   'deleted',
@@ -61,9 +59,30 @@ const failingSteps: readonly RemarkKind[] = [
 
 /** Parses the text of a log entry. Null if it says nothing about an election, or is about that of lockwarden's replicas. */
 export function parseRemark(text: string): Remark | null {
+  const found = classifyRemark(text);
+  if (found === null) return null;
+  const { step, client, isVague, error, said } = found;
+  return {
+    step,
+    client,
+    isVague,
+    lock: lockIn(text),
+    error,
+    message: error === null ? '' : errorMessageIn(text, isVague ? text : said),
+    identity: /leaderelection:(\S{1,253}) successfully/.exec(text)?.[1] ?? null,
+    other: otherHolderIn(said, step),
+    renewedMs: step === 'following' ? renewedMsIn(said) : null,
+  };
+}
+
+/** What decides whether a text is a remark. `said` is the text from the library's message on. */
+type RemarkClass = Pick<Remark, 'step' | 'client' | 'isVague' | 'error'> & { readonly said: string };
+
+/** Classifies a text without its details, which is enough to count it. Null if it is no remark. */
+export function classifyRemark(text: string): RemarkClass | null {
   const wording = wordings.find(({ pattern }) => pattern.test(text));
-  const lock = lockIn(text);
-  if (wording === undefined || lock.name === ownElectionLeaseName) return null;
+  const isOwnElection = text.includes(ownElectionLeaseName) && lockIn(text).name === ownElectionLeaseName;
+  if (wording === undefined || isOwnElection) return null;
   const { isVague, client, pattern } = wording;
   const said = text.slice(text.search(pattern));
   // "context canceled" marks a shutdown. A leader that is told to stop during a request otherwise logs the same as one whose renewal
@@ -72,18 +91,7 @@ export function parseRemark(text: string): Remark | null {
   if (isCancelled && isVague) return null;
   const step = isCancelled ? 'stopping' : wording.step;
   const error = errorOf(step, text, isVague);
-  if (error === null && failingSteps.includes(step)) return null;
-  return {
-    step,
-    client,
-    isVague,
-    lock,
-    error,
-    message: error === null ? '' : errorMessageIn(text, isVague ? text : said),
-    identity: /leaderelection:(\S{1,253}) successfully/.exec(text)?.[1] ?? null,
-    other: otherHolderIn(said, step),
-    renewedMs: step === 'following' ? renewedMsIn(said) : null,
-  };
+  return error === null && failingSteps.includes(step) ? null : { step, client, isVague, error, said };
 }
 
 const holderField = /\b(?:holder|LockOwner)\\?"?(?:=|: ?)\\?"?([^\s"\\]{1,300})/;

@@ -44,6 +44,7 @@ interface LibraryWording {
   readonly name: string;
   /**
    * The pattern for each kind of remark. Case is ignored. A pattern must not contain a quotation mark, because JSON and CSV escape those.
+   * Its first or second character must be a letter.
    */
   readonly says: Readonly<Partial<Record<RemarkKind, RegExp>>>;
   /**

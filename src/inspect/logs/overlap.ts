@@ -53,6 +53,7 @@ export class SummaryOverlap {
 
   /** Notes a logged violation, if the summary may count its writes too. */
   addLogged(entry: LoggedViolation): void {
+    if (this.#writers.size === 0) return;
     const { record, atMs, lastMs } = entry;
     const writer = this.#writers.get(writerKeyOf(record));
     if (!writer || record.dryRun || lastMs < Math.max(writer.firstMs, this.#fromMs)) return;

@@ -1,10 +1,9 @@
 /** Reads or follows lockwarden's records: from files, standard input, pod logs (`--cluster`) or the read API (`--live`). */
-import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { mergePeriods } from '../../features/summary/coverage.ts';
 import { Backoff } from '../../runtime/backoff.ts';
 import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts';
-import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
+import { inputFileName, readLogFile, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { emptyInputMessage } from '../../text/input/looks-like.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { LogCollector } from './collector.ts';
@@ -102,7 +101,7 @@ async function readFiles(session: LogSession, collector: LogCollector, signal: A
   let hasLog = false;
   for (const file of filesOf(session)) {
     const name = inputFileName(file);
-    const chunks = file === '-' ? io.stdin(signal) : createReadStream(file);
+    const chunks = file === '-' ? io.stdin(signal) : readLogFile(file);
     const periods = new LogPeriods();
     const why = await collector.addLog(streamLogAsUtf8(file, chunks), { isRunning: false }, periods);
     warnOfExport(name, periods, io);

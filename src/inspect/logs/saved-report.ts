@@ -71,7 +71,9 @@ export function momentsOf({ scope, records }: SavedReport): readonly number[] {
 
 /** A quick test that spares the lines of a log from being parsed twice. */
 function mayBeSaved(text: string): boolean {
-  return text.includes('"coverage"') || (!text.includes('"msg":') && text.includes('"firstSeen"'));
+  // The end of the key is ruled out faster: a search stops wherever its first character occurs, and JSON is full of quotation marks.
+  const hasCoverage = text.includes('verage"') && text.includes('"coverage"');
+  return hasCoverage || (!text.includes('"msg":') && text.includes('"firstSeen"'));
 }
 
 function rawViolationsIn(value: JsonObject): readonly unknown[] | null {

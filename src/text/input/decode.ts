@@ -1,4 +1,5 @@
 /** Decodes files to UTF-8: decompresses gzip and zstd, converts UTF-16, and removes a byte-order mark. */
+import { isAscii } from 'node:buffer';
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createZstdDecompress, gunzipSync, zstdDecompressSync } from 'node:zlib';
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
@@ -50,7 +51,13 @@ export async function* decodeStream(chunks: AsyncIterable<Buffer>): AsyncGenerat
     input = await peek(pipeline(Readable.from(input.all), compression.createStream(), () => undefined));
   requireText(input.start);
   const decoder = new TextDecoder(encodingOf(input.start));
-  for await (const chunk of input.all) yield Buffer.from(decoder.decode(chunk, { stream: true }));
+  // ASCII is UTF-8 already. It needs the decoder only if that may still hold a part of a character.
+  let isDecoderEmpty = false;
+  for await (const chunk of input.all) {
+    const isPlain = decoder.encoding === 'utf-8' && chunk.length > 0 && isAscii(chunk);
+    yield isPlain && isDecoderEmpty ? chunk : Buffer.from(decoder.decode(chunk, { stream: true }));
+    isDecoderEmpty = isPlain;
+  }
 }
 
 /** Reads the first bytes of a stream. `all` still yields the whole stream. */

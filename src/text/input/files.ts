@@ -70,6 +70,14 @@ export function rejectPipes(paths: readonly string[]): void {
     }
 }
 
+/** LIMIT: about 500 audit events. Smaller reads are slower, and larger ones gain nothing. */
+const logChunkBytes = 2 ** 20;
+
+/** Reads a log file in chunks, up to and including the byte at `end`. */
+export function readLogFile(path: string, end = Infinity): AsyncIterable<Buffer> {
+  return createReadStream(path, { highWaterMark: logChunkBytes, end });
+}
+
 /**
  * Decodes a log of any size into UTF-8, and names the file in errors.
  * @throws LockwardenError `StorageFailed`

@@ -116,6 +116,8 @@ const startMax = 256;
 
 /** Whether a line looks like the start of JSON records. A prefix such as `[pod/x]` of `kubectl logs --prefix` does not match. */
 function beginsJson(line: Buffer): boolean {
+  // Most lines begin with a digit or a letter, and need not be decoded.
+  if (/\w/.test(String.fromCharCode(line[0] ?? 0))) return false;
   return /^\s*(?:[[\]},][\s[\]},]*(?:$|\{\s*(?:"|$))|\{\s*(?:"|$))/.test(
     line.toString('latin1', 0, startMax),
   );

@@ -8,6 +8,7 @@ import { PieceBuffer, type LogPiece } from './piece.ts';
 const headerMax = 512;
 const header = /^[^{]*?\d\d:\d\d:\d\d\S* (stdout|stderr) ([PF])(?: |$)/;
 const openingBrace = 0x7b;
+const partMark = Buffer.from(' P ');
 
 /** Passes the pieces of a log on to `emit`, with the parts of each cut line joined. */
 export class PartialLines {
@@ -45,6 +46,6 @@ export class PartialLines {
 
   /** Whether a line may be a part. This cheap test spares most lines the search for a header. */
   #mayBePart(line: Buffer): boolean {
-    return line[0] !== openingBrace && (this.#begun.size > 0 || line.includes(' P '));
+    return line[0] !== openingBrace && (this.#begun.size > 0 || line.includes(partMark));
   }
 }

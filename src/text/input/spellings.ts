@@ -32,6 +32,14 @@ export function parseLooseTimestamp(value: unknown): NormalizedTimestamp | null 
   return ms === null ? null : { text: textOf(ms, fraction), isAssumed: (utc ?? hours) === undefined };
 }
 
+/** Like `parseLooseTimestamp`, but gives Unix milliseconds. RFC 3339 is read directly, because normalising takes ten times as long. */
+export function parseLooseMs(value: unknown): { readonly ms: number; readonly isAssumed: boolean } | null {
+  const ms = typeof value === 'string' ? parseTimestampMs(value) : null;
+  if (ms !== null) return { ms, isAssumed: false };
+  const time = parseLooseTimestamp(value);
+  return time && { ms: Date.parse(time.text), isAssumed: time.isAssumed };
+}
+
 function fromAmerican(text: string): string {
   const [, month = '', day = '', year, hour, rest = '', half] = american.exec(text) ?? [];
   if (year === undefined) return text;

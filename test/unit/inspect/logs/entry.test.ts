@@ -1,7 +1,8 @@
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
+import { parseLogLine, type SignOfLife } from '../../../../src/inspect/logs/entry.ts';
 import { record } from '../../../support/webhook/log-records.ts';
-import { at, rejectionLine } from '../../../support/inspect/log-lines.ts';
+import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
 
 const lineWith = (fields = {}): string => rejectionLine('03:12:00', { reviewUid: 'review-1', ...fields });
 const line = lineWith();
@@ -61,4 +62,25 @@ describe('a log line', () => {
       for (const key of Object.keys(record()))
         expect(parseLogLine(lineWith({ [key]: value, msg }))).toHaveLength(1);
   });
+});
+
+it('skipping changes of holder leaves out the intact ones, and changes nothing else', () => {
+  const keys = fc.constantFrom('time', 'msg', 'name', 'namespace', 'lockKind', 'lockName', 'pod', 'instance');
+  const values = fc.constantFrom(undefined, 7, '', 'orders', 'lockwarden-0', 'lock write rejected');
+  const ofReplica = { instance: 'lockwarden-0' };
+  const parse = (text: string, skipsChanges: boolean) => {
+    const signs: SignOfLife[] = [];
+    return { records: parseLogLine(text, (sign) => signs.push(sign), undefined, { skipsChanges }), signs };
+  };
+  return fc.assert(
+    fc.property(fc.dictionary(keys, values, { maxKeys: 3 }), (fields) => {
+      const text = changeLine('03:12:00', 'a-0', 'b-0', { ...ofReplica, ...fields });
+      const { records, signs } = parse(text, false);
+      const rest = records.map((each) =>
+        typeof each === 'object' && each.kind === 'change' && !each.isRepaired ? 'other' : each,
+      );
+      expect(parse(text, true)).toEqual({ records: rest, signs });
+    }),
+    { numRuns: 1_000 },
+  );
 });

@@ -1,6 +1,7 @@
 /** The same text in the encodings of editors, shells and API servers. */
-import { text } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeStream, wholeFileBytesMax, decodeText } from '../../../../src/text/input/decode.ts';
 
@@ -55,6 +56,20 @@ describe('a file', () => {
   it('that is a log may begin with zeros, and have lines in Latin-1', async () => {
     const bytes = Buffer.from('\0\0é\r\nb\n', 'latin1');
     expect(await text(decodeStream(pieces(bytes, 1)))).toBe('\0\0\ufffd\r\nb\n');
+  });
+
+  it('that mixes ASCII with broken characters is decoded alike, wherever its chunks end', () => {
+    const parts = fc.array(fc.constantFrom('a', 'plain\n', '\xc3\xa9', '\xe2\x80', '\xa6', '\xef\xbb\xbf'), {
+      size: 'medium',
+    });
+    return fc.assert(
+      fc.property(parts, fc.integer({ min: 1, max: 8 }), async (each, size) => {
+        // A last line feed ends any character that has begun.
+        const bytes = Buffer.from(`${each.join('')}\n`, 'latin1');
+        const decoded = await buffer(decodeStream(pieces(bytes, size)));
+        expect(decoded).toEqual(Buffer.from(new TextDecoder().decode(bytes)));
+      }),
+    );
   });
 
   it('in another encoding is rejected', () => {

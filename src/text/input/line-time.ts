@@ -1,5 +1,5 @@
 /** Finds the timestamp in a log line. A missing time zone, year or date is completed from the other lines. Pure. */
-import { parseLooseTimestamp } from '../../text/input/spellings.ts';
+import { parseLooseMs } from './spellings.ts';
 
 export interface LogLineTimestamp {
   /** Unix milliseconds. A time without a zone is read as UTC, which containers use by default. */
@@ -57,8 +57,8 @@ const lineMax = 1_000;
 /** Parses a value that is only a timestamp, such as a field of a JSON line. */
 export function parseTimestampValue(value: unknown): LogLineTimestamp | null {
   // zap's console format writes Unix seconds with an exponent, such as 1.7e+09.
-  const time = parseLooseTimestamp(typeof value === 'string' && value.includes('e+') ? Number(value) : value);
-  return time && { ms: Date.parse(time.text), lacks: time.isAssumed ? 'zone' : 'nothing' };
+  const time = parseLooseMs(typeof value === 'string' && value.includes('e+') ? Number(value) : value);
+  return time && { ms: time.ms, lacks: time.isAssumed ? 'zone' : 'nothing' };
 }
 
 function msOfDay(text: string): number {
