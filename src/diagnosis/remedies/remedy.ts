@@ -42,7 +42,7 @@ export interface LockLossRemedy {
   readonly durations: ElectionDurations | null;
   /** The durations and the fault that they outlast, in words; or else what to do instead. */
   readonly summary: string | null;
-  /** To be taken in order. */
+  /** To be taken in order. They are worded when they are read, because a text shows those of few incidents. */
   readonly steps: readonly RemedyStep[];
 }
 
@@ -65,8 +65,14 @@ export function remedyFor(
   const isEndless = around.loss.ending === 'blocked' && fault.ms > outlastedFaultMaxMs;
   if (!wasPassingFault(cause, around) || isEndless) return remedyAfterEnd(cause, inputs);
   const { durations, summary, steps } = planFor(cause, fault, inputs);
-  const hints = wereDurationsRaised(inputs) ? [] : [cpuStep(cause, inputs), restartIdleStep(inputs)];
-  return { durations, summary, steps: [...steps, ...hints].filter((each) => each !== null) };
+  return {
+    durations,
+    summary,
+    get steps() {
+      const hints = wereDurationsRaised(inputs) ? [] : [cpuStep(cause, inputs), restartIdleStep(inputs)];
+      return [...steps(), ...hints].filter((each) => each !== null);
+    },
+  };
 }
 
 /** Whether no pod is going to take the lock. Neither longer durations nor an early release would then help. */
@@ -82,10 +88,10 @@ function planFor(
   cause: LockLossCause,
   fault: FaultDuration,
   inputs: RemedyInputs,
-): Omit<LockLossRemedy, 'steps'> & { readonly steps: Steps } {
+): Omit<LockLossRemedy, 'steps'> & { readonly steps: () => Steps } {
   const { program, present } = inputs;
   const harmful = slowRenewalsAdvice(inputs.around.loss) ?? splitBrainWarning(cause, inputs);
-  if (harmful !== null) return { durations: null, summary: harmful, steps: [] };
+  if (harmful !== null) return { durations: null, summary: harmful, steps: () => [] };
   const prediction = predictRelease(inputs);
   const outlasting = (kept: Partial<ElectionDurations>): ElectionDurations => {
     const wanted = durationsToOutlast(
@@ -97,9 +103,10 @@ function planFor(
   };
   const needed = outlasting({});
   const unsuited = whyKeepShortLease(inputs, needed);
-  if (unsuited !== null) return { durations: null, summary: unsuited, steps: [whereToSetStep(inputs)] };
+  if (unsuited !== null) return { durations: null, summary: unsuited, steps: () => [whereToSetStep(inputs)] };
   const enough = whyDurationsSuffice(inputs, fault, needed);
-  if (enough !== null) return { durations: null, summary: enough, steps: remainingSteps(inputs, prediction) };
+  if (enough !== null)
+    return { durations: null, summary: enough, steps: () => remainingSteps(inputs, prediction) };
 
   const durations = outlasting(present);
   const warning = nodeBoundLeaderWarning(inputs, durations.leaseMs);
@@ -109,19 +116,28 @@ function planFor(
     describeAdvisedDurations(fault, durations),
     `But a leader that has lost its lock, as after a freeze, can then work on for up to ${formatSeconds(durations.renewDeadlineMs)}.`,
   ]);
-  if (program !== null && Object.keys(program.settings).length === 0)
-    return { durations, summary, steps: [hardCodedStep(program, inputs)] };
+  const steps = () => longerDurationSteps(inputs, prediction, durations, { mayPatch: warning === null });
+  return { durations, summary, steps };
+}
+
+function longerDurationSteps(
+  inputs: RemedyInputs,
+  prediction: ReleasePrediction,
+  durations: ElectionDurations,
+  { mayPatch }: { readonly mayPatch: boolean },
+): Steps {
+  const { program } = inputs;
+  if (program !== null && Object.keys(program.settings).length === 0) return [hardCodedStep(program, inputs)];
   const limitStep = leaseLimitStep(inputs, durations.leaseMs);
   // The policy comes before the longer durations, so that the long lease is never in force without it.
-  const steps = [
+  return [
     slowFailoverStep(inputs, prediction, durations),
     earlyReleaseStep(inputs, prediction, durations),
     inputs.deployed && outageProbeHint(inputs.deployed, program, durations),
     limitStep,
-    setDurationsStep(inputs, durations, { mayPatch: warning === null && limitStep === null }),
+    setDurationsStep(inputs, durations, { mayPatch: mayPatch && limitStep === null }),
     probeStep(inputs, durations.leaseMs),
   ];
-  return { durations, summary, steps };
 }
 
 /** The steps that remain if the durations are long enough. */
