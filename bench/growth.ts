@@ -16,7 +16,12 @@ import { lease, orders, t0 } from '../test/support/inspect/leases.ts';
 import { kubeconfigText } from '../test/support/kube-client/fake-api-server.ts';
 import { buildProgram } from '../tools/image/program.ts';
 import { costOf } from './support/command-cost.ts';
-import { candidateLine, takeoverLine, writeLog } from '../test/support/commands/election-logs.ts';
+import {
+  candidateLine,
+  rejectedTheftLine,
+  takeoverLine,
+  writeLog,
+} from '../test/support/commands/election-logs.ts';
 import { printRow, writeResult } from './support/result.ts';
 import { inRounds } from './support/rounds.ts';
 
@@ -121,15 +126,19 @@ async function cluster(): Promise<readonly object[]> {
 
 async function logs(): Promise<readonly object[]> {
   const own = join(folder, 'lockwarden.log');
+  const thefts = join(folder, 'thefts.log');
   const candidate = join(folder, 'candidate.log');
   const rows: object[] = [];
   for (const mebibytes of flags.mebibytes.split(',').map(Number)) {
     await writeLog(own, mebibytes, takeoverLine);
+    await writeLog(thefts, mebibytes, rejectedTheftLine);
     await writeLog(candidate, mebibytes, candidateLine);
     const commands = {
       [`review, ${mebibytes} MiB`]: [...lockwarden, 'review', own],
       [`diagnose, ${mebibytes} MiB`]: [...lockwarden, 'diagnose', '--log', own],
       [`jq, ${mebibytes} MiB`]: ['jq', '-c', '[.time, .name, .newHolder]', own],
+      [`review, ${mebibytes} MiB of rejections`]: [...lockwarden, 'review', thefts],
+      [`jq, ${mebibytes} MiB of rejections`]: ['jq', '-c', '[.time, .name, .reason]', thefts],
       [`diagnose, ${mebibytes} MiB of a candidate`]: [...lockwarden, 'diagnose', '--log', candidate],
       [`jq, ${mebibytes} MiB of a candidate`]: ['jq', '-R', 'select(contains("failed to renew"))', candidate],
     };

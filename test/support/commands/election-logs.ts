@@ -1,7 +1,8 @@
 /** Generates the logs that cost `review` and `diagnose` most: those in which every line matters. */
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import { holderChangedLogMessage } from '../../../src/webhook/log/record.ts';
+import { holderChangedLogMessage, violationLogMessages } from '../../../src/webhook/log/record.ts';
+import { record } from '../webhook/log-records.ts';
 
 const startMs = Date.UTC(2026, 0, 1);
 const locks = 200;
@@ -45,6 +46,18 @@ export function takeoverLine(index: number): string {
     leaseDurationMs: 15_000,
     reviewUid: `review-${index}`,
   });
+}
+
+/** A line of lockwarden's log. Each second, the theft of one of 200 locks is rejected. */
+export function rejectedTheftLine(index: number): string {
+  const time = new Date(startMs + 1_000 * index);
+  const theft = {
+    namespace: `team-${index % locks}`,
+    reviewUid: `review-${index}`,
+    firstSeen: time,
+    lastSeen: time,
+  };
+  return JSON.stringify({ level: 'warn', time, msg: violationLogMessages.Deny, ...record(), ...theft });
 }
 
 const terms = [
