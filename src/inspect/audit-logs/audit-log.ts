@@ -1,7 +1,8 @@
 /** All commands read audit logs here. The logs may be rotated, exported in any order, or come from several API servers. */
+import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
-import { inputFileName, readLogFile, streamLogAsUtf8, unreadableFileError } from '../../text/input/files.ts';
+import { inputFileName, streamLogAsUtf8, unreadableFileError } from '../../text/input/files.ts';
 import { splitLog } from '../../text/input/log-pieces.ts';
 import { isWriteVerb } from './audit-event.ts';
 import { filterFieldsOf, type AuditEventFilter } from './audit-filters.ts';
@@ -10,6 +11,8 @@ import { AuditFileReader, AuditLogCounts } from './audit-reader.ts';
 import { measureDisorder, type SizedFile } from './audit-scan.ts';
 import type { AuditEvent } from './audit-check.ts';
 
+/** LIMIT: about 500 events. Smaller reads are slower, and larger ones gain nothing. */
+const highWaterMark = 2 ** 20;
 /**
  * LIMIT: the writes to Leases that are sampled for `onMetadataOnly`. They include every Lease of a small cluster, whose namespaces may have
  * different audit levels.
@@ -73,7 +76,7 @@ async function* entriesOf(
     const reader = new AuditFileReader(counts, filter);
     // Lines that were added after the order was measured may be in any order.
     const end = reading.isStreamed ? size - 1 : Infinity;
-    const chunks = file === '-' ? stdin() : readLogFile(file, end);
+    const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
     for await (const pieces of splitLog(streamLogAsUtf8(file, reading.counted(chunks)))) {
       const entries: AuditEntry[] = [];
       for (const piece of pieces) for (const entry of reader.entriesIn(piece)) entries.push(entry);

@@ -70,12 +70,11 @@ export function rejectPipes(paths: readonly string[]): void {
     }
 }
 
-/** LIMIT: about 500 audit events. Smaller reads are slower, and larger ones gain nothing. */
-const logChunkBytes = 2 ** 20;
+/** LIMIT: a few hundred lines. With reads of 1 MiB, `review` is slower, and takes 40 MiB more. */
+const logChunkBytes = 2 ** 17;
 
-/** Reads a log file in chunks, up to and including the byte at `end`. */
-export function readLogFile(path: string, end = Infinity): AsyncIterable<Buffer> {
-  return createReadStream(path, { highWaterMark: logChunkBytes, end });
+export function readLogFile(path: string): AsyncIterable<Buffer> {
+  return createReadStream(path, { highWaterMark: logChunkBytes });
 }
 
 /**
