@@ -2,11 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-import {
-  clientFromKubeconfig,
-  reportPodRunning,
-  writePodKubeconfig,
-} from '../../src/commands/start/demo/cluster.ts';
+import { clientFromKubeconfig, reportPodRunning, writePodKubeconfig } from '../../src/extras/demo/cluster.ts';
 import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { createServiceAccount, requestToken } from '../../src/kube-client/login/identity.ts';

@@ -10,7 +10,7 @@ import { createKubeClient, type KubeClient } from '../../src/kube-client/client.
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
+import { CandidateProcess } from '../../src/extras/demo/elector.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../support/kube-client/cluster.ts';
 import { files, read } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';

@@ -156,7 +156,7 @@ describe('in an empty project', () => {
     expect(names.filter((name) => !name.startsWith('.'))).toEqual(['@lockwarden', 'lockwarden']);
   });
 
-  // test/integration/start.test.ts runs it from the same bundle.
+  // test/integration/extras/demo/start.test.ts runs it from the same bundle.
   it('the demonstration runs, with a control plane of its own', { tags: 'trial' }, async () => {
     const { code, stdout, stderr } = await bin('start', '--once');
     expect(stdout).toMatch(/^5\. /m);

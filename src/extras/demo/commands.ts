@@ -1,6 +1,6 @@
 /** Adds `start`. */
 import { commandAdders } from '../../commands/cli/seams.ts';
-import { addStartCommand, addCandidateCommand } from '../../commands/start/flags.ts';
+import { addStartCommand, addCandidateCommand } from './flags.ts';
 
 export function plugIn(): void {
   commandAdders.push(addStartCommand, addCandidateCommand);

@@ -28,8 +28,8 @@ const plainTexts = {
   'src/inspect/locks/one-pod-policy.ts': 1,
   'src/inspect/locks/proposal.ts': 1,
   // The demo exports its KUBECONFIG.
-  'src/commands/start/demo/scenario.ts': 2,
-  'src/commands/start/start.ts': 1,
+  'src/extras/demo/scenario.ts': 2,
+  'src/extras/demo/start.ts': 1,
   // Commands that only read a file.
   'src/commands/test/unrendered.ts': 1,
   'src/policy/scope-rule.ts': 1,

@@ -1,6 +1,6 @@
 /** The flags and help of `lockwarden start`. */
-import type { CliCommand } from '../cli/command.ts';
-import { withServeFlags } from '../serve/flags.ts';
+import type { CliCommand } from '../../commands/cli/command.ts';
+import { withServeFlags } from '../../commands/serve/flags.ts';
 
 const startHelp = `
 Examples:
@@ -30,5 +30,5 @@ export function addCandidateCommand(program: CliCommand): void {
     .helpOption(false)
     .allowUnknownOption()
     .passThroughOptions()
-    .runs(async () => (await import('./demo/candidate.ts')).runCandidate);
+    .runs(async () => (await import('./candidate.ts')).runCandidate);
 }

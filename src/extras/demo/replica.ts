@@ -5,21 +5,21 @@
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { interceptRequests, type KubeClient } from '../../../kube-client/client.ts';
-import { nullOnErrorKind } from '../../../kube-client/errors.ts';
-import type { TokenBoundPod } from '../../../kube-client/login/identity.ts';
-import type { KubeObject } from '../../../kube-client/objects.ts';
-import type { ObjectLocation } from '../../../kube-client/paths.ts';
-import { create, get, remove } from '../../../kube-client/requests.ts';
-import { deployments, pods } from '../../../kube-client/resources.ts';
-import { parseServeConfig, type ServeConfig } from '../../../webhook/replica/config.ts';
-import { createNodeJsPlatform, type Platform } from '../../../webhook/replica/platform.ts';
-import { Server } from '../../../webhook/server.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { ControlPlane } from '../../../sandbox/control-plane.ts';
-import { loopbackAddress } from '../../../sandbox/free-port.ts';
-import { startKubelet } from '../../../sandbox/kubelet.ts';
-import { demoNodeName as nodeName } from '../../../sandbox/names.ts';
+import { interceptRequests, type KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import type { TokenBoundPod } from '../../kube-client/login/identity.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
+import { create, get, remove } from '../../kube-client/requests.ts';
+import { deployments, pods } from '../../kube-client/resources.ts';
+import { parseServeConfig, type ServeConfig } from '../../webhook/replica/config.ts';
+import { createNodeJsPlatform, type Platform } from '../../webhook/replica/platform.ts';
+import { Server } from '../../webhook/server.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { ControlPlane } from '../../sandbox/control-plane.ts';
+import { loopbackAddress } from '../../sandbox/free-port.ts';
+import { startKubelet } from '../../sandbox/kubelet.ts';
+import { demoNodeName as nodeName } from '../../sandbox/names.ts';
 import {
   createFromManifest,
   writePodKubeconfig,
@@ -28,8 +28,8 @@ import {
 } from './cluster.ts';
 import type { DemoLog } from './demo-log.ts';
 import { deploymentName } from './installation.ts';
-import { addFeatures } from '../../serve/features.ts';
-import { replicaPlugIns } from '../../serve/seams.ts';
+import { addFeatures } from '../../commands/serve/features.ts';
+import { replicaPlugIns } from '../../commands/serve/seams.ts';
 
 interface ReplicaOptions {
   readonly plane: ControlPlane;

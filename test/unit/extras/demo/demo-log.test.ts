@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { kubeErrorFromStatus } from '../../../../../src/kube-client/errors.ts';
-import { writeRejectedLogMessage } from '../../../../../src/webhook/log/record.ts';
-import { DemoLog } from '../../../../../src/commands/start/demo/demo-log.ts';
+import { kubeErrorFromStatus } from '../../../../src/kube-client/errors.ts';
+import { writeRejectedLogMessage } from '../../../../src/webhook/log/record.ts';
+import { DemoLog } from '../../../../src/extras/demo/demo-log.ts';
 
 it('the demo prints warnings as sentences, rejections only after the scene, and writes every line as JSON', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'demo-log-'));

@@ -1,10 +1,10 @@
 /** The candidates for one lock. Nothing else in the demo runs pods, so this runs a process for each pod, and replaces deleted pods. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KubeClient } from '../../../kube-client/client.ts';
-import { nullOnErrorKind } from '../../../kube-client/errors.ts';
-import { get, patch, remove } from '../../../kube-client/requests.ts';
-import { pods } from '../../../kube-client/resources.ts';
-import type { ControlPlane } from '../../../sandbox/control-plane.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { get, patch, remove } from '../../kube-client/requests.ts';
+import { pods } from '../../kube-client/resources.ts';
+import type { ControlPlane } from '../../sandbox/control-plane.ts';
 import { createPodWithKubeconfig, reportPodRunning } from './cluster.ts';
 import { CandidateProcess, type CandidateOptions } from './elector.ts';
 

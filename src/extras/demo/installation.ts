@@ -1,13 +1,13 @@
 /** Installs lockwarden on the embedded control plane, from the manifests that users apply. */
 import { readFile } from 'node:fs/promises';
 import { parseAllDocuments } from 'yaml';
-import type { KubeClient } from '../../../kube-client/client.ts';
-import type { AdmissionPolicy, KubeObject } from '../../../kube-client/objects.ts';
-import { packageFilePath } from '../../../runtime/version.ts';
-import { loopbackAddress } from '../../../sandbox/free-port.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { AdmissionPolicy, KubeObject } from '../../kube-client/objects.ts';
+import { packageFilePath } from '../../runtime/version.ts';
+import { loopbackAddress } from '../../sandbox/free-port.ts';
 import { createFromManifest, lockwardenNamespace, namespace } from './cluster.ts';
-import { withAnnotations } from '../../../kube-client/annotations.ts';
-import { lastAppliedKey } from '../../../core/last-applied.ts';
+import { withAnnotations } from '../../kube-client/annotations.ts';
+import { lastAppliedKey } from '../../core/last-applied.ts';
 
 const manifests = [
   'install.yaml',

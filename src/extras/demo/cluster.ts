@@ -4,20 +4,20 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
-import { nullOnErrorKind } from '../../../kube-client/errors.ts';
-import * as identity from '../../../kube-client/login/identity.ts';
-import type { ContainerState, KubeObject } from '../../../kube-client/objects.ts';
-import { create, get, getOrThrow, patch } from '../../../kube-client/requests.ts';
-import { configMaps, namespaces, pods } from '../../../kube-client/resources.ts';
-import { loadKubeconfig } from '../../../kube-client/login/kubeconfig.ts';
-import type { JsonObject } from '../../../core/locks/json.ts';
-import { pollUntil } from '../../../runtime/until.ts';
-import { fenceObjects } from '../../../features/fences/objects.ts';
-import { apiVersion, lockPolicyDefinition, policyResources } from '../../../policy/api.ts';
-import type { ControlPlane } from '../../../sandbox/control-plane.ts';
-import { credentialValiditySeconds } from '../../../sandbox/credentials.ts';
-import { formatKubeconfig } from '../../../sandbox/kubeconfig.ts';
+import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import * as identity from '../../kube-client/login/identity.ts';
+import type { ContainerState, KubeObject } from '../../kube-client/objects.ts';
+import { create, get, getOrThrow, patch } from '../../kube-client/requests.ts';
+import { configMaps, namespaces, pods } from '../../kube-client/resources.ts';
+import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
+import type { JsonObject } from '../../core/locks/json.ts';
+import { pollUntil } from '../../runtime/until.ts';
+import { fenceObjects } from '../../features/fences/objects.ts';
+import { apiVersion, lockPolicyDefinition, policyResources } from '../../policy/api.ts';
+import type { ControlPlane } from '../../sandbox/control-plane.ts';
+import { credentialValiditySeconds } from '../../sandbox/credentials.ts';
+import { formatKubeconfig } from '../../sandbox/kubeconfig.ts';
 import { outlastStall } from './stalls.ts';
 
 export const lockwardenNamespace = 'lockwarden-system';

@@ -10,14 +10,14 @@ import { findLocalAddress } from '../../kube-client/local-address.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
-import { lockName, lockwardenNamespace, readmeHolder } from './demo/cluster.ts';
-import { lockwardenCommandLine, runDemo } from './demo/embedded.ts';
-import { outlastStall } from './demo/stalls.ts';
+import { lockName, lockwardenNamespace, readmeHolder } from './cluster.ts';
+import { lockwardenCommandLine, runDemo } from './embedded.ts';
+import { outlastStall } from './stalls.ts';
 import { serveUi } from '../../extras/live-page/server.ts';
-import { runServeCommand } from '../serve/serve.ts';
-import { abortOnSignal } from '../cli/signals.ts';
+import { runServeCommand } from '../../commands/serve/serve.ts';
+import { abortOnSignal } from '../../commands/cli/signals.ts';
 import { setAdviceTarget } from '../../text/print/advice.ts';
-import { processIo } from '../cli/io.ts';
+import { processIo } from '../../commands/cli/io.ts';
 
 interface StartCommandOptions extends RawServeFlags {
   readonly once: boolean;

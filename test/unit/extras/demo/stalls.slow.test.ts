@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { patientClient } from '../../../../../src/commands/start/demo/stalls.ts';
-import type { KubeClient, KubeRequest } from '../../../../../src/kube-client/client.ts';
-import { KubeError } from '../../../../../src/kube-client/errors.ts';
+import { patientClient } from '../../../../src/extras/demo/stalls.ts';
+import type { KubeClient, KubeRequest } from '../../../../src/kube-client/client.ts';
+import { KubeError } from '../../../../src/kube-client/errors.ts';
 
 vi.mock('node:timers/promises', () => ({ setTimeout: () => Promise.resolve() }));
 

@@ -2,22 +2,22 @@
  * The script of the demo: four candidates and a rogue client compete for a lock that lockwarden protects. Each result is printed only after
  * it was observed, so a demo that finishes has verified everything that it printed.
  */
-import type { KubeClient } from '../../../kube-client/client.ts';
-import { KubeError, nullOnErrorKind } from '../../../kube-client/errors.ts';
-import type { Lease } from '../../../kube-client/objects.ts';
-import { create, get, patch, remove, type RequestOptions } from '../../../kube-client/requests.ts';
-import { leases } from '../../../kube-client/resources.ts';
-import { formatMicroTime } from '../../../core/locks/recorded-time.ts';
-import { pollUntil } from '../../../runtime/until.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { formatSeconds } from '../../../core/message.ts';
-import type { ViolationReason } from '../../../core/reasons.ts';
-import { LockwardenError } from '../../../runtime/errors.ts';
-import { standInPolicyNames } from '../../../webhook/replica/names.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import type { Lease } from '../../kube-client/objects.ts';
+import { create, get, patch, remove, type RequestOptions } from '../../kube-client/requests.ts';
+import { leases } from '../../kube-client/resources.ts';
+import { formatMicroTime } from '../../core/locks/recorded-time.ts';
+import { pollUntil } from '../../runtime/until.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { formatSeconds } from '../../core/message.ts';
+import type { ViolationReason } from '../../core/reasons.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { standInPolicyNames } from '../../webhook/replica/names.ts';
 import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueClientName } from './cluster.ts';
 import type { CandidateProcess } from './elector.ts';
 import type { ReviewedWrite } from './review.ts';
-import { leaseRecordFromSpec, type LeaseRecord } from '../../../election/record.ts';
+import { leaseRecordFromSpec, type LeaseRecord } from '../../election/record.ts';
 
 interface ScenarioOptions {
   readonly admin: KubeClient;

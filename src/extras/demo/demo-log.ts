@@ -1,11 +1,11 @@
 /** Sends lockwarden's own log to a file during the demo, so that log lines do not bury the demo's explanations in the terminal. */
 import { closeSync, openSync } from 'node:fs';
-import { textAt } from '../../../core/locks/json.ts';
-import { isKubeError } from '../../../kube-client/errors.ts';
-import { printable } from '../../../text/print/text.ts';
-import { logLevels, type LogLevel } from '../../../webhook/log/log-level.ts';
-import { createBufferedLogger, type Log, type BufferedLogger } from '../../../webhook/log/logger.ts';
-import { writeRejectedLogMessage } from '../../../webhook/log/record.ts';
+import { textAt } from '../../core/locks/json.ts';
+import { isKubeError } from '../../kube-client/errors.ts';
+import { printable } from '../../text/print/text.ts';
+import { logLevels, type LogLevel } from '../../webhook/log/log-level.ts';
+import { createBufferedLogger, type Log, type BufferedLogger } from '../../webhook/log/logger.ts';
+import { writeRejectedLogMessage } from '../../webhook/log/record.ts';
 
 /** Writes JSON lines to `file`, and prints each warning and error as one sentence. */
 export class DemoLog {

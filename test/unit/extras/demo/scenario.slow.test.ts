@@ -1,9 +1,9 @@
-/** The demo must not claim what did not happen. A scripted cluster misbehaves here; test/integration/start.test.ts uses a real one. */
+/** The demo must not claim what did not happen. A scripted cluster misbehaves here; test/integration/extras/demo/start.test.ts uses a real one. */
 import { describe, expect, it, vi } from 'vitest';
-import type { KubeClient, KubeRequest } from '../../../../../src/kube-client/client.ts';
-import { KubeError } from '../../../../../src/kube-client/errors.ts';
-import type { CandidateProcess } from '../../../../../src/commands/start/demo/elector.ts';
-import { DemoScenario } from '../../../../../src/commands/start/demo/scenario.ts';
+import type { KubeClient, KubeRequest } from '../../../../src/kube-client/client.ts';
+import { KubeError } from '../../../../src/kube-client/errors.ts';
+import type { CandidateProcess } from '../../../../src/extras/demo/elector.ts';
+import { DemoScenario } from '../../../../src/extras/demo/scenario.ts';
 
 vi.mock('node:timers/promises', () => ({ setTimeout: () => Promise.resolve() }));
 

@@ -4,16 +4,16 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
-import { loadKubeconfig } from '../../../kube-client/login/kubeconfig.ts';
-import type { ConfigMap } from '../../../kube-client/objects.ts';
-import type { ObjectLocation } from '../../../kube-client/paths.ts';
-import { getOrThrow, patch } from '../../../kube-client/requests.ts';
-import { configMaps } from '../../../kube-client/resources.ts';
-import { Elector, leaseLock, type ElectorOptions } from '../../../election/elector.ts';
-import { messageOf } from '../../../runtime/errors.ts';
-import { untilAborted } from '../../../runtime/ports.ts';
-import { textAt } from '../../../core/locks/json.ts';
+import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
+import type { ConfigMap } from '../../kube-client/objects.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
+import { getOrThrow, patch } from '../../kube-client/requests.ts';
+import { configMaps } from '../../kube-client/resources.ts';
+import { Elector, leaseLock, type ElectorOptions } from '../../election/elector.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { untilAborted } from '../../runtime/ports.ts';
+import { textAt } from '../../core/locks/json.ts';
 import type { CandidateEvent } from './elector.ts';
 
 type Report = (event: CandidateEvent['event'], details?: Partial<CandidateEvent>) => void;

@@ -1,8 +1,8 @@
 /** Lets the demo outlast an API server that stalls, as the embedded one can on a busy machine. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { textAt } from '../../../core/locks/json.ts';
-import { interceptRequests, type KubeClient, type KubeRequest } from '../../../kube-client/client.ts';
-import { isKubeError, isTransientError } from '../../../kube-client/errors.ts';
+import { textAt } from '../../core/locks/json.ts';
+import { interceptRequests, type KubeClient, type KubeRequest } from '../../kube-client/client.ts';
+import { isKubeError, isTransientError } from '../../kube-client/errors.ts';
 
 /** LIMIT: requests take milliseconds, and the demo's leader loses its lock only after a stall of seven seconds. */
 const stallMs = 3_000;

@@ -8,15 +8,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { startControlPlane } from '../../src/sandbox/control-plane.ts';
-import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
-import { quoteForShell } from '../../src/text/print/shell.ts';
-import { packageFilePath } from '../../src/runtime/version.ts';
-import { read } from '../project/style/tree.ts';
-import { binaries, minorVersion } from './support/binaries.ts';
-import { runPageCommands } from './support/doc-commands.ts';
-import { configurationPath, clientFor } from './support/requests.ts';
-import { runLockwarden, startServe, sourceProgram, type ServeProcess } from './support/serve-process.ts';
+import { startControlPlane } from '../../../../src/sandbox/control-plane.ts';
+import { formatKubeconfig } from '../../../../src/sandbox/kubeconfig.ts';
+import { quoteForShell } from '../../../../src/text/print/shell.ts';
+import { packageFilePath } from '../../../../src/runtime/version.ts';
+import { read } from '../../../project/style/tree.ts';
+import { binaries, minorVersion } from '../../support/binaries.ts';
+import { runPageCommands } from '../../support/doc-commands.ts';
+import { configurationPath, clientFor } from '../../support/requests.ts';
+import { runLockwarden, startServe, sourceProgram, type ServeProcess } from '../../support/serve-process.ts';
 
 /** LIMIT: the demonstration takes less than a minute; a busy machine takes several times that. */
 const patience = { timeout: 300_000, interval: 100 };
@@ -105,7 +105,7 @@ END
 ${firstCommand.replace('orders', 'add-on -n kube-system')}
 kubectl delete lease add-on -n kube-system`;
 
-const session = 'test/integration/support/demo-session.md';
+const session = 'test/integration/extras/demo/demo-session.md';
 
 /** One step for each main rule. They replace the leader that the README shows, so they run after its commands. */
 const onRunningElection = [

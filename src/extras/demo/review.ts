@@ -1,9 +1,9 @@
 /** Runs `lockwarden review --cluster` on the demo's namespace, and reads its output. */
 import * as z from 'zod';
-import { isTransientError } from '../../../kube-client/errors.ts';
-import { runReviewCommand } from '../../review/review.ts';
+import { isTransientError } from '../../kube-client/errors.ts';
+import { runReviewCommand } from '../../commands/review/review.ts';
 import { lockwardenNamespace, namespace } from './cluster.ts';
-import { processIo } from '../../cli/io.ts';
+import { processIo } from '../../commands/cli/io.ts';
 
 const writeSchema = z.object({
   enforcement: z.string(),

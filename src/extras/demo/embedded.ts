@@ -2,18 +2,18 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isSea } from 'node:sea';
-import type { KubeClient } from '../../../kube-client/client.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { LockwardenError } from '../../../runtime/errors.ts';
-import { packageFilePath } from '../../../runtime/version.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { packageFilePath } from '../../runtime/version.ts';
 import {
   ensureControlPlaneBinaries,
   type ControlPlaneBinaries,
-} from '../../../sandbox/control-plane-binaries.ts';
-import { startControlPlane, type ControlPlane } from '../../../sandbox/control-plane.ts';
-import { runNamespaceController } from '../../../sandbox/namespace-controller.ts';
-import { goModuleFolder } from '../../../sandbox/pins.ts';
-import type { ProgressPrinter } from '../../../text/print/progress.ts';
+} from '../../sandbox/control-plane-binaries.ts';
+import { startControlPlane, type ControlPlane } from '../../sandbox/control-plane.ts';
+import { runNamespaceController } from '../../sandbox/namespace-controller.ts';
+import { goModuleFolder } from '../../sandbox/pins.ts';
+import type { ProgressPrinter } from '../../text/print/progress.ts';
 import * as cluster from './cluster.ts';
 import { DemoLog } from './demo-log.ts';
 import type { CandidateOptions } from './elector.ts';
