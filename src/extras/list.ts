@@ -10,7 +10,7 @@ export const extras: readonly Extra[] = [
   },
   {
     name: 'failover',
-    replica: () => import('../features/failover/replica/plug-in.ts'),
+    replica: () => import('./failover/replica/plug-in.ts'),
     commands: () => import('./failover/commands.ts'),
   },
   {

@@ -10,7 +10,7 @@ import { metadataNameOf } from '../../src/webhook/registration/admission-paths.t
 import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
-import { gapsMax } from '../../src/features/failover/rhythm.ts';
+import { gapsMax } from '../../src/extras/failover/rhythm.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, currentHolder } from './support/electors.ts';
@@ -123,7 +123,7 @@ async function freeze(holder: string): Promise<void> {
   await run('docker', ['exec', textAt(pod, 'spec', 'nodeName'), 'sh', '-c', script], env);
 }
 
-// It mostly waits. test/simulation/failover.test.ts has healthy and frozen leaders too.
+// It mostly waits. test/simulation/extras/failover/failover.test.ts has healthy and frozen leaders too.
 test(
   'no leader that renews on time is released, and a frozen one is',
   // LIMIT: a term and the start of a pod take up to a minute on a busy machine.

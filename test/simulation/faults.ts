@@ -4,7 +4,7 @@ import type { KubeRequest } from '../../src/kube-client/client.ts';
 import { suspensionName } from '../../src/webhook/registration/suspension.ts';
 import { webhookConfigurationName } from '../../src/webhook/registration/webhook-configuration.ts';
 import { caSecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
-import { releaseStopName } from '../../src/features/failover/stop.ts';
+import { releaseStopName } from '../../src/extras/failover/stop.ts';
 import { suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';

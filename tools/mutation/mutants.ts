@@ -69,7 +69,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   core: ['src/core/**/*.ts'],
   judge: ['src/webhook/judge/*.ts', 'src/features/{lint/replica/policy-review,lockouts/lockout}.ts'],
   claims: ['src/features/protection/**/*.ts'],
-  failover: ['src/features/failover/**/*.ts'],
+  failover: ['src/extras/failover/**/*.ts'],
   'stand-in': ['src/{features/stand-in,webhook/heartbeat}/**/*.ts'],
   election: ['src/election/*.ts'],
   certificates: ['src/certificates/*.ts'],

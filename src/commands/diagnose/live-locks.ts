@@ -7,7 +7,7 @@ import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { podProcessesOf } from '../../kube-client/pod-reports.ts';
 import { roleBindings } from '../../kube-client/resources.ts';
 import { parseLockRef, type LockRef, type LockState } from '../../core/lock.ts';
-import { readReleaseStop } from '../../features/failover/stop.ts';
+import { readReleaseStop } from '../../extras/failover/stop.ts';
 import { suspensionPlace } from '../../webhook/judge/suspension.ts';
 import { failoverClusterRoleName } from '../../diagnosis/remedies/early-release.ts';
 import type { CurrentLockInCluster, ReleaseSetup } from '../../diagnosis/remedies/inputs.ts';

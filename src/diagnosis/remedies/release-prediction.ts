@@ -6,7 +6,7 @@ import {
   forecastFailover,
   neededTermination,
   type NeededTermination,
-} from '../../features/failover/outlook.ts';
+} from '../../extras/failover/outlook.ts';
 import { isControlPlaneLock } from '../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import type { DeadHolderSettings, UnvalidatedPolicy } from '../../policy/policy.ts';

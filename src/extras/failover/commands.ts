@@ -3,8 +3,6 @@ import { earlyReleaseModels } from '../../commands/test/seams.ts';
 import { forecastReaders } from '../../inspect/cluster/reading/seams.ts';
 
 export function plugIn(): void {
-  earlyReleaseModels.add(
-    async () => (await import('../../commands/test/offline/early-release.ts')).OfflineEarlyRelease,
-  );
+  earlyReleaseModels.add(async () => (await import('./offline-release.ts')).OfflineEarlyRelease);
   forecastReaders.add(() => import('./forecasts.ts'));
 }

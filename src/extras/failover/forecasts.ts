@@ -5,9 +5,9 @@
  */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';
-import { mayNotPatchMessage } from '../../features/failover/blockers.ts';
+import { mayNotPatchMessage } from './blockers.ts';
 import { lastRenewalStamp } from '../../core/time/stamps.ts';
-import { forecastFailover } from '../../features/failover/outlook.ts';
+import { forecastFailover } from './outlook.ts';
 import { isSuspendedIn } from '../../features/protection/protection.ts';
 import { releasesEarly } from '../../policy/effective.ts';
 import { defaultDeadHolder } from '../../policy/policy.ts';
@@ -19,12 +19,12 @@ import type {
 import { isReleaseDenied } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 import type { FailoverForecast } from '../../policy/dead-holder.ts';
 import { dualLockKindOf } from '../../core/locks/dual-lock.ts';
-import { readReleaseStop } from '../../features/failover/stop.ts';
+import { readReleaseStop } from './stop.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
 import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
-import { HolderFenceChecker } from '../../features/failover/fences.ts';
-import type { FenceCheckResult } from '../../features/failover/plan.ts';
+import { HolderFenceChecker } from './fences.ts';
+import type { FenceCheckResult } from './plan.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
 
 /** What an early release depends on, beyond a snapshot. */

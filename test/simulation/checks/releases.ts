@@ -1,6 +1,6 @@
 /** Early releases: of no living leader, only where they are allowed, and of a dead leader in time (docs/extras/failover.md). */
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
-import { releaseStopName } from '../../../src/features/failover/stop.ts';
+import { releaseStopName } from '../../../src/extras/failover/stop.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';

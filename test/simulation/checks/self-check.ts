@@ -1,5 +1,5 @@
 /** lockwarden stops early releases in a namespace if a holder that it has declared dead writes again, and only then (docs/extras/failover.md). */
-import { releaseStopName } from '../../../src/features/failover/stop.ts';
+import { releaseStopName } from '../../../src/extras/failover/stop.ts';
 import type { Cluster } from '../cluster.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Workload } from '../workload.ts';

@@ -5,7 +5,7 @@ import {
 } from '../../../src/commands/explain/explanation.ts';
 import { emptyLockMemory, nextLockMemory } from '../../../src/core/memory/lock-memory.ts';
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import { forecastFailover } from '../../../src/features/failover/outlook.ts';
+import { forecastFailover } from '../../../src/extras/failover/outlook.ts';
 import { defaultDeadHolder, type Policy } from '../../../src/policy/policy.ts';
 import { resolveEffectivePolicy } from '../../../src/policy/resolve.ts';
 import { at, lock, record, stored, t0 } from '../locks.ts';

@@ -9,7 +9,7 @@ import { readLock } from '../../../../src/core/locks/registry.ts';
 import { placeholderFor, releasePatch } from '../../../../src/core/locks/release.ts';
 import { isOfJavaClient } from '../../../../src/core/names/java-client.ts';
 import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
-import { leaseReleasePatch } from '../../../../src/features/failover/release.ts';
+import { leaseReleasePatch } from '../../../../src/extras/failover/release.ts';
 import { entry, heldByA, lock, t0, withEntries } from '../../../support/locks.ts';
 import { recordings, writesOf } from '../../../support/recordings.ts';
 import { cases } from '../../../support/effort.ts';

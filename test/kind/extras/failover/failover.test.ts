@@ -8,11 +8,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { writeResult } from '../../bench/support/result.ts';
-import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { Applier } from '../integration/support/manifests.ts';
-import { KindCluster, ownNamespace } from './support/cluster.ts';
-import { candidates } from './support/electors.ts';
+import { writeResult } from '../../../../bench/support/result.ts';
+import { listAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { Applier } from '../../../integration/support/manifests.ts';
+import { KindCluster, ownNamespace } from '../../support/cluster.ts';
+import { candidates } from '../../support/electors.ts';
 
 const wanted = Number(process.env['LOCKWARDEN_TRIALS'] ?? 15);
 /** LIMIT: the median needs several kills, because a candidate tries again after a random time of up to 4.4 s. */

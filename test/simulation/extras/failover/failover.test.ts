@@ -1,10 +1,10 @@
 /** The moments at which a living leader looks dead. Random faults rarely hit them, and the invariants reject any wrong release. */
 import { expect, test } from 'vitest';
-import { readingOf, dualDialects } from './dialects.ts';
-import { crash, inject, pause } from './faults.ts';
-import { play, type Scenario } from './scenario.ts';
-import { steal } from './thief.ts';
-import { controller } from './workload.ts';
+import { readingOf, dualDialects } from '../../dialects.ts';
+import { crash, inject, pause } from '../../faults.ts';
+import { play, type Scenario } from '../../scenario.ts';
+import { steal } from '../../thief.ts';
+import { controller } from '../../workload.ts';
 
 const deadHolder = (action: string) => ({ enforcement: 'Deny', deadHolder: { action } });
 

@@ -6,19 +6,25 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/extras/demo/elector.ts';
-import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../support/kube-client/cluster.ts';
-import { files, read } from '../project/style/tree.ts';
-import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
-import { objectsIn } from '../../tools/render.ts';
-import { startCluster } from './support/cluster.ts';
-import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
-import { bindClusterRole, createPolicy, mergePatch } from './support/requests.ts';
-import { onAnyPort, startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';
+import { createKubeClient, type KubeClient } from '../../../../src/kube-client/client.ts';
+import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
+import type { ControlPlane } from '../../../../src/sandbox/control-plane.ts';
+import { CandidateProcess } from '../../../../src/extras/demo/elector.ts';
+import {
+  failureOf,
+  microTime,
+  Namespace,
+  withMetadata,
+  withSpec,
+} from '../../../support/kube-client/cluster.ts';
+import { files, read } from '../../../project/style/tree.ts';
+import { createTestNamespace, type TestNamespace } from '../../../support/identities.ts';
+import { objectsIn } from '../../../../tools/render.ts';
+import { startCluster } from '../../support/cluster.ts';
+import { Applier, kubeconfigOfServiceAccount } from '../../support/manifests.ts';
+import { bindClusterRole, createPolicy, mergePatch } from '../../support/requests.ts';
+import { onAnyPort, startServe, untilInCharge, type ServeProcess } from '../../support/serve-process.ts';
 
 const account = { namespace: 'lockwarden-system', name: 'lockwarden' };
 const username = `system:serviceaccount:${account.namespace}:${account.name}`;

@@ -11,7 +11,7 @@ import { kubeErrorFromStatus, KubeError } from '../../../../../src/kube-client/e
 import type { PodRef } from '../../../../../src/core/facts.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
-import { FailoverController } from '../../../../../src/features/failover/replica/failover.ts';
+import { FailoverController } from '../../../../../src/extras/failover/replica/failover.ts';
 import type { LockFence } from '../../../../../src/features/fences/api.ts';
 import { fenceObjects } from '../../../../../src/features/fences/objects.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';

@@ -2,12 +2,12 @@
 import { describe, expect, it } from 'vitest';
 import type { PodProcessStatus } from '../../../../src/core/holder/process.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { forecastFailover, type FailoverForecastInput } from '../../../../src/features/failover/outlook.ts';
-import { ReleaseLimiter } from '../../../../src/features/failover/release-limit.ts';
+import { forecastFailover, type FailoverForecastInput } from '../../../../src/extras/failover/outlook.ts';
+import { ReleaseLimiter } from '../../../../src/extras/failover/release-limit.ts';
 import {
   wasWronglyDeclaredDead,
   type LaterWrite,
-} from '../../../../src/features/failover/replica/self-check.ts';
+} from '../../../../src/extras/failover/replica/self-check.ts';
 import {
   nextRhythm,
   renewalDeadlinesOf,
@@ -15,7 +15,7 @@ import {
   podWatchStartsAt,
   type WatchedRenewal,
   type RenewalRhythm,
-} from '../../../../src/features/failover/rhythm.ts';
+} from '../../../../src/extras/failover/rhythm.ts';
 import { record, stored, t0, wholeSecond, type RecordOptions } from '../../../support/locks.ts';
 import { describeFailoverForecast } from '../../../../src/policy/dead-holder.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
-import { CoveredLocks } from '../../../../../src/features/failover/replica/covered-locks.ts';
-import type { HolderDeclaredDead } from '../../../../../src/features/failover/replica/self-check.ts';
+import { CoveredLocks } from '../../../../../src/extras/failover/replica/covered-locks.ts';
+import type { HolderDeclaredDead } from '../../../../../src/extras/failover/replica/self-check.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
 import { lease, orders, type Written } from '../../../../support/inspect/leases.ts';
 

@@ -1,13 +1,13 @@
 /** Computes, for offline policy tests, when and with which patch lockwarden would release a crashed leader's lock early. */
-import type { LockState } from '../../../core/lock.ts';
-import { proveProcessEnded, holderTermOf } from '../../../core/holder/process.ts';
-import { lockRecordOf } from '../../../core/time/stamps.ts';
-import { noHolderEvidence, planRelease } from '../../../features/failover/plan.ts';
-import { leaseReleasePatch } from '../../../features/failover/release.ts';
-import { type RenewalRhythm, nextRhythm, watchedRenewalOf } from '../../../features/failover/rhythm.ts';
-import { podStatusAfterCrash } from './crashed-pod.ts';
-import type { Crash, EarlyReleaseModel, ScheduledEarlyRelease } from '../seams.ts';
-import { isSameRenewal, type ObservedStoredLock } from '../../../core/memory/stored.ts';
+import type { LockState } from '../../core/lock.ts';
+import { proveProcessEnded, holderTermOf } from '../../core/holder/process.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import { noHolderEvidence, planRelease } from './plan.ts';
+import { leaseReleasePatch } from './release.ts';
+import { type RenewalRhythm, nextRhythm, watchedRenewalOf } from './rhythm.ts';
+import { podStatusAfterCrash } from '../../commands/test/offline/crashed-pod.ts';
+import type { Crash, EarlyReleaseModel, ScheduledEarlyRelease } from '../../commands/test/seams.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';
 
 /** LIMIT: the kubelet reports a container's exit after this delay, the median of 69 measured crashes. */
 const kubeletMs = 1_000;

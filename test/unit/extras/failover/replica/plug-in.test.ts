@@ -1,5 +1,5 @@
 import { beforeEach, expect, it, vi } from 'vitest';
-import { plugIn } from '../../../../../src/features/failover/replica/plug-in.ts';
+import { plugIn } from '../../../../../src/extras/failover/replica/plug-in.ts';
 import type { PolicyStore } from '../../../../../src/policy/store.ts';
 import type { Replica } from '../../../../../src/webhook/feature.ts';
 import { record, stored, t0 } from '../../../../support/locks.ts';
