@@ -8,7 +8,7 @@ import '../test/support/cut-off.ts';
 import { parseArgs } from 'node:util';
 
 import { createKubeClient } from '../src/kube-client/client.ts';
-import { fenceObjects, fencePolicyName } from '../src/features/fences/objects.ts';
+import { fenceObjects, fencePolicyName } from '../src/extras/fences/objects.ts';
 import { Namespace } from '../test/support/kube-client/cluster.ts';
 import { createFencedTeam, install, podNames } from '../test/integration/support/fenced-team.ts';
 import { allPermissions, createTestNamespace } from '../test/support/identities.ts';

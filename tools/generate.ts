@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { parse, stringify } from 'yaml';
 import { addOnPolicy } from '../src/policy/add-ons.ts';
 import { apiGroup, apiVersion, clusterPolicyDefinition, lockPolicyDefinition } from '../src/policy/api.ts';
-import { lockFenceKind } from '../src/features/fences/api.ts';
+import { lockFenceKind } from '../src/extras/fences/api.ts';
 import { buildCrd, fenceColumns, type CustomResourceDefinition } from './schemas/crd.ts';
 import { fileSchemaOf } from './schemas/editor.ts';
 import { rejectionRecordJsonSchema } from './schemas/record.ts';
@@ -28,7 +28,7 @@ import { suiteReference } from './suite-reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const header =
-  '# Generated from src/policy/api.ts or src/features/fences/api.ts by `npm run generate`. Do not edit.\n';
+  '# Generated from src/policy/api.ts or src/extras/fences/api.ts by `npm run generate`. Do not edit.\n';
 
 const standInHeader = `# Admission policies that protect Leases while lockwarden is down. They reject nothing until the leader fills them in, as
 # ../reference/admission.yaml shows. Their bindings confine them to Leases, and lockwarden may only read those.

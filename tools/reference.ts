@@ -2,7 +2,7 @@
 import './with-extras.ts';
 import { Help, Option, type Argument, type Command } from 'commander';
 import { buildCommandTree } from '../src/commands/program.ts';
-import { lockFenceKind } from '../src/features/fences/api.ts';
+import { lockFenceKind } from '../src/extras/fences/api.ts';
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
 import {
   clusterPolicyDefinition,
@@ -88,7 +88,7 @@ export function fieldReference(): string {
     `## ${kind.kind}\n\n${kind.description}${note}\n\n${table(titles, rows)}`;
   return `${[
     '# Fields of policies and fences',
-    generatedBy('src/policy/api.ts and src/features/fences/api.ts'),
+    generatedBy('src/policy/api.ts and src/extras/fences/api.ts'),
     'A [policy](../policies.md) sets only the fields that it changes, and [inherits](../policies.md#what-holds-for-a-lock) the others:',
     block(examplePolicy, 'yaml'),
     'All kinds have this `apiVersion`, also [fences](../extras/fences.md). Durations are numbers with units, such as `500ms`. In a cluster, `kubectl explain lockpolicy.spec` describes the fields too.',

@@ -1,4 +1,4 @@
-# Generated from src/policy/api.ts or src/features/fences/api.ts by `npm run generate`. Do not edit.
+# Generated from src/policy/api.ts or src/extras/fences/api.ts by `npm run generate`. Do not edit.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

@@ -5,7 +5,7 @@ export const extras: readonly Extra[] = [
   { name: 'audit-logs' },
   {
     name: 'fences',
-    replica: () => import('../features/fences/replica/plug-in.ts'),
+    replica: () => import('./fences/replica/plug-in.ts'),
     commands: () => import('./fences/commands.ts'),
   },
   {

@@ -19,8 +19,8 @@ import {
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
 import { incidentAnnotation } from '../../src/diagnosis/incidents/incident-record.ts';
 import { leaseRecordFromSpec } from '../../src/election/record.ts';
-import { fenceObjects } from '../../src/features/fences/objects.ts';
-import { parseFence } from '../../src/features/fences/parse.ts';
+import { fenceObjects } from '../../src/extras/fences/objects.ts';
+import { parseFence } from '../../src/extras/fences/parse.ts';
 import { installedStandInScope } from '../../src/features/stand-in/installed.ts';
 import { standInSettingsFor } from '../../src/features/stand-in/scope.ts';
 import { readSuspension, suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { metadataNameOf } from '../../src/webhook/registration/admission-paths.ts';
-import { fenceObjects } from '../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../src/extras/fences/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { gapsMax } from '../../src/extras/failover/rhythm.ts';

@@ -1,7 +1,7 @@
 /** A controller with a few pods that elect a leader, with its policy and its fence. */
 import type { LockRef } from '../../src/core/lock.ts';
-import type { LockFence } from '../../src/features/fences/api.ts';
-import { fenceObjects } from '../../src/features/fences/objects.ts';
+import type { LockFence } from '../../src/extras/fences/api.ts';
+import { fenceObjects } from '../../src/extras/fences/objects.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Candidate, Timing } from './candidate.ts';
 import type { Cluster } from './cluster.ts';

@@ -1,6 +1,6 @@
 /** Words the evidence and advice of `diagnose` for an overlap: a time in which an audit log shows two pods working at once. Pure. */
 import { parseLockRef } from '../../core/lock.ts';
-import { holderIdentityPattern, possibleWorkloadsOf } from '../../features/fences/pods.ts';
+import { holderIdentityPattern, possibleWorkloadsOf } from '../../extras/fences/pods.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';

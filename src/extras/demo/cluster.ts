@@ -13,7 +13,7 @@ import { configMaps, namespaces, pods } from '../../kube-client/resources.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { pollUntil } from '../../runtime/until.ts';
-import { fenceObjects } from '../../features/fences/objects.ts';
+import { fenceObjects } from '../fences/objects.ts';
 import { apiVersion, lockPolicyDefinition, policyResources } from '../../policy/api.ts';
 import type { ControlPlane } from '../../sandbox/control-plane.ts';
 import { credentialValiditySeconds } from '../../sandbox/credentials.ts';

@@ -16,8 +16,8 @@ import {
   installedFences,
   fenceWouldRejectPod,
   type InstalledFence,
-} from '../../features/fences/installed.ts';
-import { readServedResources } from '../../features/fences/served.ts';
+} from '../fences/installed.ts';
+import { readServedResources } from '../fences/served.ts';
 import type { FenceCheckResult } from './plan.ts';
 
 export interface HolderFenceQuery {

@@ -5,8 +5,8 @@ import { createKubeClient, type KubeClient } from '../../../src/kube-client/clie
 import { kubeConfigWithToken } from '../../../src/kube-client/login/identity.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { anchorObjects } from '../../../src/webhook/registration/anchors.ts';
-import type { LockFence } from '../../../src/features/fences/api.ts';
-import { fenceObjects } from '../../../src/features/fences/objects.ts';
+import type { LockFence } from '../../../src/extras/fences/api.ts';
+import { fenceObjects } from '../../../src/extras/fences/objects.ts';
 import { failureOf, microTime, Namespace } from '../../support/kube-client/cluster.ts';
 import { allPermissions, createTestNamespace, type TestNamespace } from '../../support/identities.ts';
 import { admissionCollectionPathOf } from '../../support/paths.ts';

@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
 import { fieldsOf, isObject, listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { lintFenceManifests } from '../../../src/features/fences/lint.ts';
-import { reviewFence } from '../../../src/features/fences/replica/review.ts';
-import { checkedFenceKind } from '../../../src/features/fences/slips.ts';
+import { lintFenceManifests } from '../../../src/extras/fences/lint.ts';
+import { reviewFence } from '../../../src/extras/fences/replica/review.ts';
+import { checkedFenceKind } from '../../../src/extras/fences/slips.ts';
 import { lint } from '../../../src/inspect/policy-files/lint.ts';
 import { PolicyAdmissionLinter } from '../../../src/features/lint/replica/policy-review.ts';
 import { apiVersion } from '../../../src/policy/api.ts';

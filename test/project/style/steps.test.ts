@@ -21,7 +21,7 @@ const isHelp = (path: string): boolean => /(?:flags|commands\/program|cli\/comma
 const plainTexts = {
   // The answers of the webhook and of admission policies, a replica's log and metrics, and the comments of policies.
   'src/core/advice.ts': 1,
-  'src/features/fences/expressions.ts': 1,
+  'src/extras/fences/expressions.ts': 1,
   'src/features/stand-in/policies.ts': 2,
   'src/features/lockouts/replica/reporter.ts': 1,
   'src/webhook/metrics/metrics.ts': 1,

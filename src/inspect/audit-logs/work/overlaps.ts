@@ -4,7 +4,7 @@
  * on purpose, so such writes alone never count as two leaders. Pure.
  */
 import { isSameWorkload, containsPodName } from '../../../core/holder/pod-names.ts';
-import { kubectlResourceName } from '../../../features/fences/resources.ts';
+import { kubectlResourceName } from '../../../extras/fences/resources.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { doTermsOverlap } from '../../../history/term.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';

@@ -7,7 +7,7 @@ import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
 import { incidentAnnotation } from '../../../../src/diagnosis/incidents/incident-record.ts';
 import { unknownLockName } from '../../../../src/diagnosis/evidence/lock-names.ts';
 import { buildDiagnosisReport, type DiagnosisReport } from '../../../../src/commands/diagnose/report.ts';
-import { fenceObjects } from '../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import type { LockExplanation } from '../../../../src/commands/explain/explanation.ts';
-import type { LockFence } from '../../../../src/features/fences/api.ts';
-import { fenceObjects } from '../../../../src/features/fences/objects.ts';
-import { overQuotaCondition } from '../../../../src/features/fences/status.ts';
+import type { LockFence } from '../../../../src/extras/fences/api.ts';
+import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
+import { overQuotaCondition } from '../../../../src/extras/fences/status.ts';
 import { fence, manifestWith } from '../../../support/features/fence.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { setImpersonation } from '../../inspect/support/impersonation.ts';

@@ -1,6 +1,6 @@
 /** Every command that reads policies or fences from files says what `lint` would. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { runFenceCommand } from '../../../../src/commands/fence/fence.ts';
+import { runFenceCommand } from '../../../../src/extras/fences/command/fence.ts';
 import { runRenderCommand } from '../../../../src/commands/render/render.ts';
 import { runReplayCommand } from '../../../../src/commands/replay/replay.ts';
 import { describeUntestedPolicies } from '../../../../src/commands/test/untested.ts';

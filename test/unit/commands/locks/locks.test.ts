@@ -9,7 +9,7 @@ import { unreadDataOf } from '../../../../src/inspect/cluster/snapshot/snapshot.
 import { WatchedCluster } from '../../../../src/inspect/cluster/reading/watched-cluster.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { fenceObjects } from '../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { patience } from '../../../support/patience.ts';
 import { t0, lease, orders } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';

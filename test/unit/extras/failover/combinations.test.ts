@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { ReleaseLimiter } from '../../../../src/extras/failover/release-limit.ts';
 import { releaseStopName } from '../../../../src/extras/failover/stop.ts';
-import type { LockFence } from '../../../../src/features/fences/api.ts';
+import type { LockFence } from '../../../../src/extras/fences/api.ts';
 import { cases } from '../../../support/effort.ts';
 import { Bench, killed, orders, running } from './support/bench.ts';
 

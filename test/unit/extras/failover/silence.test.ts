@@ -1,7 +1,7 @@
 /** `ReleaseSilent`: whose silence counts, and when. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { kubeErrorFromStatus } from '../../../../src/kube-client/errors.ts';
-import type { LockFence } from '../../../../src/features/fences/api.ts';
+import type { LockFence } from '../../../../src/extras/fences/api.ts';
 import { Bench, orders, running, uuid } from './support/bench.ts';
 
 let bench: Bench;

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { clusterPolicyDefinition } from '../../../../src/policy/api.ts';
 import { jsonSchemaOfKind } from '../../../../src/policy/json-schema.ts';
-import { lockFenceKind } from '../../../../src/features/fences/api.ts';
+import { lockFenceKind } from '../../../../src/extras/fences/api.ts';
 import type { JsonSchema } from '../../../../src/text/input/json-schema.ts';
 import { nearestName } from '../../../../src/text/input/nearest.ts';
 import { clusterPolicy, find, policy } from '../../../support/features/lint.ts';

@@ -1,9 +1,9 @@
 /** The webhook rejects a policy or a fence with an unknown or blank field, and `lint` finds the same in its file. */
 import { describe, expect, it } from 'vitest';
 import { lastAppliedKey } from '../../../../src/core/last-applied.ts';
-import { lintFenceManifests } from '../../../../src/features/fences/lint.ts';
-import { reviewFence } from '../../../../src/features/fences/replica/review.ts';
-import { checkedFenceKind } from '../../../../src/features/fences/slips.ts';
+import { lintFenceManifests } from '../../../../src/extras/fences/lint.ts';
+import { reviewFence } from '../../../../src/extras/fences/replica/review.ts';
+import { checkedFenceKind } from '../../../../src/extras/fences/slips.ts';
 import { lint } from '../../../../src/inspect/policy-files/lint.ts';
 import { PolicyAdmissionLinter } from '../../../../src/features/lint/replica/policy-review.ts';
 import { apiVersion } from '../../../../src/policy/api.ts';
