@@ -145,7 +145,7 @@ export default defineConfig({
         'src/{diagnosis,enforcing,history}/**/*.ts',
         'src/inspect/cluster/{checks,rows,snapshot}/**/*.ts',
       ],
-      excludeFiles: ['src/diagnosis/replica/**/*.ts'],
+      excludeFiles: ['src/extras/diagnosis/replica/**/*.ts'],
       rules: { 'no-restricted-imports': ['error', { patterns: [timerModules, clientModules] }] },
     },
     {

@@ -15,7 +15,7 @@ export const extras: readonly Extra[] = [
   },
   {
     name: 'diagnosis',
-    replica: () => import('../diagnosis/replica/plug-in.ts'),
+    replica: () => import('./diagnosis/replica/plug-in.ts'),
     commands: () => import('./diagnosis/commands.ts'),
   },
   { name: 'preflight', commands: () => import('./preflight/commands.ts') },

@@ -17,7 +17,7 @@ import {
   installRecordKey,
 } from '../../src/inspect/cluster/snapshot/declared-components.ts';
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
-import { incidentAnnotation } from '../../src/diagnosis/incidents/incident-record.ts';
+import { incidentAnnotation } from '../../src/extras/diagnosis/incidents/incident-record.ts';
 import { leaseRecordFromSpec } from '../../src/election/record.ts';
 import { fenceObjects } from '../../src/extras/fences/objects.ts';
 import { parseFence } from '../../src/extras/fences/parse.ts';

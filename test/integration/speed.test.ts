@@ -1,7 +1,7 @@
 /** Limits on real time and on processor time. They need no API server, but they depend on the machine, which no unit test may. */
 // @module-tag trial
 import { describe, expect, it } from 'vitest';
-import { formatIncidents } from '../../src/commands/output/incident-text.ts';
+import { formatIncidents } from '../../src/extras/diagnosis/command/incident-text.ts';
 import { Elector, type LiveTerm } from '../../src/election/elector.ts';
 import type { LintFinding } from '../../src/features/lint/finding.ts';
 import { findJsonRecords } from '../../src/text/input/log-records.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { runDiagnoseCommand } from '../../src/commands/diagnose/diagnose.ts';
+import { runDiagnoseCommand } from '../../src/extras/diagnosis/command/diagnose.ts';
 import { jsonValueAt, listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { resultOf } from '../support/commands/io.ts';

@@ -1,5 +1,8 @@
 import type { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
-import { RenewalTracker, type RenewalTrackerOptions } from '../../src/diagnosis/replica/renewal-tracker.ts';
+import {
+  RenewalTracker,
+  type RenewalTrackerOptions,
+} from '../../src/extras/diagnosis/replica/renewal-tracker.ts';
 
 /** A tracker that follows `memories`, as in a replica. */
 export function trackerOf(memories: LockMemories, options: Partial<RenewalTrackerOptions>): RenewalTracker {

@@ -11,7 +11,7 @@ import { keysOf } from './type-keys.ts';
 /** Each function that prints JSON, as `file function`, with the names of its outputs. A released name must not change. */
 const printers: Readonly<Record<string, readonly string[]>> = {
   'commands/certs/status.ts runCertsStatusCommand': ['certs status'],
-  'commands/diagnose/diagnose.ts runDiagnoseCommand': ['diagnose'],
+  'extras/diagnosis/command/diagnose.ts runDiagnoseCommand': ['diagnose'],
   'commands/explain/render.ts renderExplanation': ['explain'],
   'commands/lint/lint.ts runLintCommand': ['lint'],
   'commands/locks/locks-table.ts printAll': ['locks'],

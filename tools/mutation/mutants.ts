@@ -76,7 +76,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   serve: [
     'src/webhook/*.ts',
     'src/webhook/{canary,facts,policies,replica}/*.ts',
-    'src/diagnosis/replica/**/*.ts',
+    'src/extras/diagnosis/replica/**/*.ts',
     'src/features/{bypasses,policy-conditions,summary}/**/*.ts',
     'src/features/*/replica/{fence-leases,policy-checks,service-accounts}.ts',
     'src/features/lockouts/replica/reporter.ts',

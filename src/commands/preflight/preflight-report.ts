@@ -1,5 +1,5 @@
 /** Builds the report of `lockwarden preflight`: the results for each lock, and how to install lockwarden. Pure. */
-import type { LockLossIncident } from '../../diagnosis/incidents/incident.ts';
+import type { LockLossIncident } from '../../extras/diagnosis/incidents/incident.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { inlineStep } from '../../text/print/advice.ts';

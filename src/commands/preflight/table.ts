@@ -19,7 +19,7 @@ import { countWarnings, type RuleViolations } from '../../inspect/locks/verdicts
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import type { PreflightWatchReport } from './watch-cluster.ts';
 import { formatLockFindings, excludedLocksLine } from '../output/finding-text.ts';
-import { lostLeadersSection } from '../output/incident-text.ts';
+import { lostLeadersSection } from '../../extras/diagnosis/command/incident-text.ts';
 import {
   caveatsParagraph,
   joinParagraphs,

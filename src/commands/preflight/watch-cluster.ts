@@ -14,9 +14,9 @@ import { LockStoreWatches } from '../../inspect/cluster/reading/lock-watches.ts'
 import { loadPolicies, requirePolicies } from '../../inspect/cluster/reading/policies.ts';
 import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
-import { diagnoseBriefly } from '../../inspect/cluster/reading/findings/brief-diagnosis.ts';
-import { readElectionRisks } from '../../inspect/cluster/reading/findings/hazards.ts';
-import { readIsRegistered } from '../../inspect/cluster/reading/findings/read-findings.ts';
+import { diagnoseBriefly } from '../../extras/diagnosis/findings/brief-diagnosis.ts';
+import { readElectionRisks } from '../../extras/diagnosis/findings/hazards.ts';
+import { readIsRegistered } from '../../extras/diagnosis/findings/read-findings.ts';
 import { leasesOnlyComponent } from '../../policy/leases-only.ts';
 import { policiesUnreadMessage } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';

@@ -1,5 +1,5 @@
 /** Builds the report of `lockwarden replay`. Pure. */
-import type { LockLossIncident } from '../../diagnosis/incidents/incident.ts';
+import type { LockLossIncident } from '../../extras/diagnosis/incidents/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';

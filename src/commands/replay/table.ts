@@ -6,7 +6,7 @@ import { Table, type Column } from '../../text/print/table.ts';
 import { excludedLocksAdvice, uncheckedReasons } from '../../inspect/past-writes/caveats.ts';
 import type { ReplayReport } from './replay-report.ts';
 import type { PastViolationRecord } from '../../inspect/past-writes/past-records.ts';
-import { lostLeadersSection } from '../output/incident-text.ts';
+import { lostLeadersSection } from '../../extras/diagnosis/command/incident-text.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { describeWriter } from '../../inspect/logs/rejections.ts';
 import { violationLogMessages, loggedLockName } from '../../webhook/log/record.ts';

@@ -2,10 +2,10 @@
 import { commandAdders } from '../../commands/cli/seams.ts';
 import { findingReaders } from '../../inspect/cluster/reading/seams.ts';
 import { lossExplainers } from '../../inspect/logs/seams.ts';
-import { addDiagnoseCommand } from '../../commands/diagnose/flags.ts';
+import { addDiagnoseCommand } from './command/flags.ts';
 
 export function plugIn(): void {
   commandAdders.push(addDiagnoseCommand);
-  findingReaders.add(() => import('../../inspect/cluster/reading/findings/read-findings.ts'));
-  lossExplainers.add(async () => (await import('./timeline-losses.ts')).lossExplainer);
+  findingReaders.add(() => import('./findings/read-findings.ts'));
+  lossExplainers.add(async () => (await import('./command/timeline-losses.ts')).lossExplainer);
 }

@@ -22,7 +22,7 @@ import { renderEarlierLink, renderFrame, renderNotes } from './frame.ts';
 import { holderLabel, protectionLabel, type ShownLock, type UiPageContent } from './live-locks.ts';
 import { leadsSinceMs, periodToDraw, timelineToDraw, timeWindowStartMs } from './period.ts';
 import { parseQuery, pathOf, rootFrom, urlOf, type Query } from './query.ts';
-import { lossExplainer } from '../diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../diagnosis/command/timeline-losses.ts';
 
 /** LIMIT: a lock's page lists this many rejections at a time, so that its updates stay small. */
 const pageLength = 100;

@@ -4,7 +4,7 @@ import { spanningPeriodOf, subtractPeriods, type TimePeriod } from '../../featur
 import { formatMoment } from '../../commands/review/drawing/html-text.ts';
 import { uiHistoryMs } from './followed-logs.ts';
 import { protectionLabel, rowLabels, type ShownLock, type UiPageContent } from './live-locks.ts';
-import { lossExplainer } from '../diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../diagnosis/command/timeline-losses.ts';
 
 /** The time windows that the user can choose, by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {

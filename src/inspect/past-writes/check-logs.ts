@@ -1,13 +1,13 @@
 /** Checks the writes in audit logs for `replay` and `preflight`, and finds out in the same pass why leaders lost their locks. */
 import { parseLockRef } from '../../core/lock.ts';
-import { diagnoseLockLosses, type LockLossIncident } from '../../diagnosis/incidents/incident.ts';
+import { diagnoseLockLosses, type LockLossIncident } from '../../extras/diagnosis/incidents/incident.ts';
 import { lockEventFilter } from '../audit-logs/audit-filters.ts';
 import { readAuditLogs, unusableLogError, type AuditLogSource } from '../audit-logs/audit-log.ts';
 import { AuditLogCounts, checkableWritesOf } from '../audit-logs/audit-reader.ts';
 import { PolicyTestRequests } from '../audit-logs/audit-tests.ts';
 import { whyLogInconclusive, whyLogUnusable } from './caveats.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
-import { IncidentAudit } from '../audit-logs/incident-audit.ts';
+import { IncidentAudit } from '../../extras/diagnosis/audit/incident-audit.ts';
 import type { AuditEvent } from '../audit-logs/audit-check.ts';
 
 /**

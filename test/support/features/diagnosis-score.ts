@@ -1,5 +1,5 @@
 /** Compares diagnoses with the faults that were injected. */
-import type { LockLossIncident } from '../../../src/diagnosis/incidents/incident.ts';
+import type { LockLossIncident } from '../../../src/extras/diagnosis/incidents/incident.ts';
 import type { LockLossCause } from '../../../src/symptoms/loss.ts';
 
 /** The true causes of each lock; none for a healthy one. */

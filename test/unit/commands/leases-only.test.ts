@@ -17,7 +17,7 @@ import { clusterPerTest, type Cluster } from '../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../support/inspect/installed.ts';
 import { hourMs, t0 } from '../../support/inspect/leases.ts';
 import { resultOf } from '../../support/commands/io.ts';
-import { runDiagnoseCommand } from '../../../src/commands/diagnose/diagnose.ts';
+import { runDiagnoseCommand } from '../../../src/extras/diagnosis/command/diagnose.ts';
 import { emptySummary, summaryConfigMapRef, summaryDataKey } from '../../../src/features/summary/summary.ts';
 import { objectPath } from '../../../src/kube-client/paths.ts';
 import { renderProtectionBanner } from '../../../src/extras/live-page/banner.ts';

@@ -1,6 +1,6 @@
 /** The rejection of a second pod is what a policy asks for, so no command treats it as a fault. */
 import { expect, it } from 'vitest';
-import { runDiagnoseCommand } from '../../../src/commands/diagnose/diagnose.ts';
+import { runDiagnoseCommand } from '../../../src/extras/diagnosis/command/diagnose.ts';
 import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
 import { runReviewShowCommand } from '../../../src/commands/review/show.ts';
 import { withCaveatsPrinted } from '../../../src/commands/cli/review-io.ts';

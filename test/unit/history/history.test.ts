@@ -3,7 +3,10 @@ import { describe, expect, it } from 'vitest';
 import type { LockRecord } from '../../../src/core/lock.ts';
 import type { ServerMs } from '../../../src/core/time/time.ts';
 import { isLostToOther } from '../../../src/history/change.ts';
-import { dueRenewalWarning, slowRenewalsAdvice } from '../../../src/diagnosis/warnings/slow-renewals.ts';
+import {
+  dueRenewalWarning,
+  slowRenewalsAdvice,
+} from '../../../src/extras/diagnosis/evidence/slow-renewals.ts';
 import { isElection } from '../../../src/history/election.ts';
 import type { LockWriteEvent } from '../../../src/history/event.ts';
 import { nextHistory, emptyHistory, type TermHistory } from '../../../src/history/history.ts';

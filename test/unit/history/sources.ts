@@ -14,7 +14,7 @@ import { watchedWriteOf } from '../../../src/history/watched-write.ts';
 import type { TermChange } from '../../../src/history/change.ts';
 import { nextHistory, emptyHistory } from '../../../src/history/history.ts';
 import type { Fields, Request } from './story.ts';
-import { lossExplainer } from '../../../src/extras/diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../../../src/extras/diagnosis/command/timeline-losses.ts';
 
 export interface AuditPolicy {
   readonly level: 'RequestResponse' | 'Metadata';

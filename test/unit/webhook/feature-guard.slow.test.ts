@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { setImmediate as settle } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { BypassMonitor } from '../../../src/features/bypasses/replica/bypass-check.ts';
-import { LockLossInvestigator } from '../../../src/diagnosis/replica/investigator.ts';
+import { LockLossInvestigator } from '../../../src/extras/diagnosis/replica/investigator.ts';
 import { LockoutReporter } from '../../../src/features/lockouts/replica/reporter.ts';
 import type { CoverageGap } from '../../../src/features/summary/coverage.ts';
 import { notedGaps } from '../../../src/features/summary/notes.ts';

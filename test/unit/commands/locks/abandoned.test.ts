@@ -10,7 +10,7 @@ import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import { apiVersion } from '../../../../src/policy/api.ts';
 import { t0, type Written } from '../../../support/inspect/leases.ts';
-import { a, b, c } from '../diagnose/support/scene.ts';
+import { a, b, c } from '../../extras/diagnosis/command/support/scene.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../../support/inspect/installed.ts';
 import { resultOf, type Result } from '../../../support/commands/io.ts';

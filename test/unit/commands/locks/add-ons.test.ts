@@ -10,7 +10,7 @@ import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { kubeSystemWebhookWarning } from '../../../../src/policy/add-ons.ts';
 import { apiVersion } from '../../../../src/policy/api.ts';
 import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
-import { podObject } from '../../diagnosis/objects.ts';
+import { podObject } from '../../extras/diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../../support/inspect/installed.ts';
 import { resultOf } from '../../../support/commands/io.ts';

@@ -1,12 +1,15 @@
 /** `locks`, `explain` and `diagnose` name the same pod for a holder, and none that never existed. */
 import { describe, expect, it } from 'vitest';
-import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../src/extras/diagnosis/command/diagnose.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
+import type { LockLossIncident } from '../../../../src/extras/diagnosis/incidents/incident.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { leaseObject, podObject, timeAt } from '../../diagnosis/objects.ts';
+import { leaseObject, podObject, timeAt } from '../../extras/diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 

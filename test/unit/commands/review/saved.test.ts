@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { processIo } from '../../../../src/commands/cli/io.ts';
-import { runDiagnoseCommand } from '../../../../src/commands/diagnose/diagnose.ts';
+import { runDiagnoseCommand } from '../../../../src/extras/diagnosis/command/diagnose.ts';
 import type { ReviewCommandOptions } from '../../../../src/commands/review/options.ts';
 import { runReviewCommand } from '../../../../src/commands/review/review.ts';
 import { runReviewShowCommand } from '../../../../src/commands/review/show.ts';

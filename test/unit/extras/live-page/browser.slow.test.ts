@@ -20,7 +20,7 @@ import { t0 } from '../../../support/inspect/leases.ts';
 import { rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { kubeconfigText } from '../../../support/kube-client/fake-api-server.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
-import { lossExplainer } from '../../../../src/extras/diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../../../../src/extras/diagnosis/command/timeline-losses.ts';
 
 const browser = await startChromium();
 const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');

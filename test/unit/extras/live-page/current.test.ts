@@ -12,7 +12,7 @@ import {
 import { notFoundPage, renderLockDetailPage } from '../../../../src/extras/live-page/lock-page.ts';
 import { renderLockListPage } from '../../../../src/extras/live-page/page.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
 import { parseLoggedHolderChange } from '../../../../src/inspect/logs/entry.ts';
 import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';

@@ -19,7 +19,7 @@ import { patience } from '../../../support/patience.ts';
 import { changes, makeAuditOnly } from './changes.ts';
 import { processIo } from '../../../../src/commands/cli/io.ts';
 import { holdProtectedLock } from './protected-lock.ts';
-import { lossExplainer } from '../../../../src/extras/diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../../../../src/extras/diagnosis/command/timeline-losses.ts';
 
 const browser = await startChromium();
 afterAll(() => browser?.close());

@@ -8,7 +8,7 @@ import { renderLockListPage } from '../../../../src/extras/live-page/page.ts';
 import { parseQuery } from '../../../../src/extras/live-page/query.ts';
 import { searchLocks } from '../../../../src/extras/live-page/search.ts';
 import { serveUi } from '../../../../src/extras/live-page/server.ts';
-import type { LockLossIncident } from '../../../../src/diagnosis/incidents/incident.ts';
+import type { LockLossIncident } from '../../../../src/extras/diagnosis/incidents/incident.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
 import { fakeIo, sources, tempFile } from '../../../support/commands/review.ts';

@@ -1,6 +1,6 @@
 /** The summary in the cluster: what it keeps, and whose rows give way. */
 import { describe, expect, it } from 'vitest';
-import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { mergeBatch, type SummaryBatch } from '../../../../src/features/summary/replica/batch.ts';
 import { coverageOfCluster } from '../../../../src/inspect/logs/coverage.ts';

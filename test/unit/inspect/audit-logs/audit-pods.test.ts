@@ -4,7 +4,7 @@ import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
 import { PodRequestReader } from '../../../../src/inspect/audit-logs/audit-pods.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { testIo } from '../../../support/commands/io.ts';
-import { a, b, c, Scene } from '../../commands/diagnose/support/scene.ts';
+import { a, b, c, Scene } from '../../extras/diagnosis/command/support/scene.ts';
 import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
 
 function read(input: string, onEvent: (event: AuditEvent) => void): Promise<unknown> {

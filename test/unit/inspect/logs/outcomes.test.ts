@@ -3,9 +3,12 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { runReviewShowCommand } from '../../../../src/commands/review/show.ts';
 import { runReviewTimelineCommand } from '../../../../src/commands/review/timeline.ts';
-import { emptyEvidence, newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
-import { mergeLosses } from '../../../../src/diagnosis/evidence/merge.ts';
-import { addStoredChanges, readLogAsEvidence } from '../../../../src/inspect/logs/log-evidence.ts';
+import { emptyEvidence, newLoss } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
+import { mergeLosses } from '../../../../src/extras/diagnosis/evidence/merge.ts';
+import {
+  addStoredChanges,
+  readLogAsEvidence,
+} from '../../../../src/extras/diagnosis/command/log-evidence.ts';
 import type { LockTimeline } from '../../../../src/inspect/logs/timeline.ts';
 import { fakeIo, sources } from '../../../support/commands/review.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';

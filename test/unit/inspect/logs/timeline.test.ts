@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { newLoss } from '../../../../src/diagnosis/evidence/evidence.ts';
+import { newLoss } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { leaderLostLogMessage } from '../../../../src/symptoms/loss-record.ts';
-import { lossExplainer } from '../../../../src/extras/diagnosis/timeline-losses.ts';
+import { lossExplainer } from '../../../../src/extras/diagnosis/command/timeline-losses.ts';
 
 /** Square brackets mark exact times. */
 function spansOf(...lines: readonly string[]): string {
