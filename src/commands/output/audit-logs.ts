@@ -1,6 +1,6 @@
 /** Prints progress and warnings to standard error while a command reads audit logs. */
-import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
-import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
+import type { AuditLogSource } from '../../extras/audit-logs/audit-log.ts';
+import type { AuditLogCounts } from '../../extras/audit-logs/audit-reader.ts';
 import {
   auditLogCaveats,
   describeUncheckedWrites,
@@ -9,7 +9,7 @@ import {
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { printable } from '../../text/print/text.ts';
 import type { CommandIo } from '../cli/io.ts';
-import { auditSourceOf } from '../../inspect/audit-logs/command-source.ts';
+import { auditSourceOf } from '../../extras/audit-logs/command-source.ts';
 
 /**
  * Like `auditSourceOf`, but warns early if the log has Leases only at the level Metadata, which is too little to check their writes. It

@@ -15,7 +15,7 @@ import { unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
 import { preflightFromLogs } from './read-logs.ts';
 import { preflightFromWatch } from './watch-cluster.ts';
 import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
-import { ProgressLine } from '../cli/progress.ts';
+import { ProgressLine } from '../../extras/audit-logs/progress.ts';
 import { printAuditCaveats, auditSourceWithWarning } from '../output/audit-logs.ts';
 import { requireNewFolder, writePolicyFiles } from './policy-files.ts';
 import { renderPreflightReport, type Report } from './table.ts';

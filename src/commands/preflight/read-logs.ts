@@ -1,6 +1,6 @@
 /** Checks the lock writes in audit logs against the built-in defaults, to tell `preflight` which would be rejected. */
-import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
-import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
+import type { AuditLogSource } from '../../extras/audit-logs/audit-log.ts';
+import type { AuditLogCounts } from '../../extras/audit-logs/audit-reader.ts';
 import { auditLogCaveats } from '../../inspect/past-writes/caveats.ts';
 import {
   PastWriteChecker,

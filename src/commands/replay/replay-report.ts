@@ -1,7 +1,7 @@
 /** Builds the report of `lockwarden replay`. Pure. */
 import type { LockLossIncident } from '../../extras/diagnosis/incidents/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
+import type { AuditLogCounts } from '../../extras/audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { auditLogCaveats } from '../../inspect/past-writes/caveats.ts';
 import type { PastViolationRecord } from '../../inspect/past-writes/past-records.ts';

@@ -2,10 +2,10 @@
 import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
-import type { AuditLogCounts } from '../audit-logs/audit-reader.ts';
+import type { AuditLogCounts } from '../../extras/audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
 import { sum } from '../../runtime/lists.ts';
-import { inputCaveats, describeDamagedEvents } from '../audit-logs/input-caveats.ts';
+import { inputCaveats, describeDamagedEvents } from '../../extras/audit-logs/input-caveats.ts';
 
 /** LIMIT: an audit level comes from the log, and may be any text. */
 const levelMax = 256;

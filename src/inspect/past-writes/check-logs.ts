@@ -1,14 +1,14 @@
 /** Checks the writes in audit logs for `replay` and `preflight`, and finds out in the same pass why leaders lost their locks. */
 import { parseLockRef } from '../../core/lock.ts';
 import { diagnoseLockLosses, type LockLossIncident } from '../../extras/diagnosis/incidents/incident.ts';
-import { lockEventFilter } from '../audit-logs/audit-filters.ts';
-import { readAuditLogs, unusableLogError, type AuditLogSource } from '../audit-logs/audit-log.ts';
-import { AuditLogCounts, checkableWritesOf } from '../audit-logs/audit-reader.ts';
-import { PolicyTestRequests } from '../audit-logs/audit-tests.ts';
+import { lockEventFilter } from '../../extras/audit-logs/audit-filters.ts';
+import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../extras/audit-logs/audit-log.ts';
+import { AuditLogCounts, checkableWritesOf } from '../../extras/audit-logs/audit-reader.ts';
+import { PolicyTestRequests } from '../../extras/audit-logs/audit-tests.ts';
 import { whyLogInconclusive, whyLogUnusable } from './caveats.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
 import { IncidentAudit } from '../../extras/diagnosis/audit/incident-audit.ts';
-import type { AuditEvent } from '../audit-logs/audit-check.ts';
+import type { AuditEvent } from '../../extras/audit-logs/audit-check.ts';
 
 /**
  * Passes the logs' writes to the checker, and returns the counts of the input, and the incidents apart from voluntary handovers.

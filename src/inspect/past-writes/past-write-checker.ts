@@ -20,7 +20,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { matchingWebhooks, webhooksForPolicies } from '../admission/webhooks.ts';
 import { printable } from '../../text/print/text.ts';
 import { buildRejectionRecord, replayReplicaName } from '../../webhook/log/record.ts';
-import type { AuditedWrite } from '../audit-logs/audit-event.ts';
+import type { AuditedWrite } from '../../extras/audit-logs/audit-event.ts';
 import { LockHistoryStore } from '../locks/lock-store.ts';
 import { PastViolationRecords } from './past-records.ts';
 import { nextOnTimeRenewal, isRenewerKnown, onTimeRenewalOf, type OnTimeRenewal } from '../locks/routine.ts';

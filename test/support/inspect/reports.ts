@@ -1,12 +1,12 @@
 /** Reports from audit events, or from what a watch would have shown of the same writes. */
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import type { AuditedWrite } from '../../../src/inspect/audit-logs/audit-event.ts';
-import { lockEventFilter } from '../../../src/inspect/audit-logs/audit-filters.ts';
+import type { AuditedWrite } from '../../../src/extras/audit-logs/audit-event.ts';
+import { lockEventFilter } from '../../../src/extras/audit-logs/audit-filters.ts';
 import {
   AuditFileReader,
   AuditLogCounts,
   checkableWritesOf,
-} from '../../../src/inspect/audit-logs/audit-reader.ts';
+} from '../../../src/extras/audit-logs/audit-reader.ts';
 import {
   PastWriteChecker,
   type PastWriteCheckerOptions,

@@ -1,6 +1,6 @@
 /** Shows the requests of a story as each source would, and reads that with the source's own adapter. */
-import { checkAuditEvent } from '../../../src/inspect/audit-logs/audit-check.ts';
-import { AuditHistories } from '../../../src/inspect/audit-logs/audit-history.ts';
+import { checkAuditEvent } from '../../../src/extras/audit-logs/audit-check.ts';
+import { AuditHistories } from '../../../src/extras/audit-logs/audit-history.ts';
 import {
   parseLoggedHolderChange,
   parseLoggedViolation,

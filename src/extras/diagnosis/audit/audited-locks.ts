@@ -36,7 +36,7 @@ import {
   lossIfLeaderless,
 } from '../../diagnosis/evidence/term-losses.ts';
 import { usualDeadlineMs, usualLeaseMs } from '../../diagnosis/evidence/timing.ts';
-import { locksMax, type FollowedLock } from '../../../inspect/audit-logs/audit-history.ts';
+import { locksMax, type FollowedLock } from '../../audit-logs/audit-history.ts';
 import { mayBeElectionLock } from '../../../policy/election-locks.ts';
 import type { DiagnosisFact, LockLoss } from '../../../symptoms/loss.ts';
 

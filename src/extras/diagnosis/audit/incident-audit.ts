@@ -8,14 +8,9 @@ import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
 import { workloadKindOfResource } from '../../../kube-client/workload-resources.ts';
 import { AuditEvidenceCollector, type AuditedTiming } from './audited-locks.ts';
 import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
-import type { AuditEvent } from '../../../inspect/audit-logs/audit-check.ts';
-import { auditedKindOf, auditedWritesOf, isDryRun } from '../../../inspect/audit-logs/audit-event.ts';
-import {
-  auditedClientOf,
-  AuditHistories,
-  locksMax,
-  stageLatencyMs,
-} from '../../../inspect/audit-logs/audit-history.ts';
+import type { AuditEvent } from '../../audit-logs/audit-check.ts';
+import { auditedKindOf, auditedWritesOf, isDryRun } from '../../audit-logs/audit-event.ts';
+import { auditedClientOf, AuditHistories, locksMax, stageLatencyMs } from '../../audit-logs/audit-history.ts';
 import { workloadKey } from '../../../kube-client/pod-workloads.ts';
 
 export class IncidentAudit {

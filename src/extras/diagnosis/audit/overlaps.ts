@@ -16,7 +16,7 @@ import {
   type PodTerm,
   type PodElectionRole,
   mayBeLeaderWork,
-} from '../../../inspect/audit-logs/work/role.ts';
+} from '../../audit-logs/role.ts';
 import type { LockLoss } from '../../../symptoms/loss.ts';
 
 /**

@@ -7,7 +7,7 @@ import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../../text/pr
 import { uniqueIdentityAdvice } from '../../diagnosis/remedies/advice.ts';
 import { truncatedIdentity } from '../../diagnosis/evidence/evidence.ts';
 import type { WorkOverlap, OverlapCause } from '../audit/overlaps.ts';
-import type { PodTerm } from '../../../inspect/audit-logs/work/role.ts';
+import type { PodTerm } from '../../audit-logs/role.ts';
 
 /** An overlap, as the JSON output of `diagnose` shows it. Times are RFC 3339. */
 export interface OverlapReport {

@@ -15,12 +15,12 @@ import { localTimeZone } from '../../../commands/cli/local-time-zone.ts';
 import { parsePeriod } from '../../../commands/cli/period.ts';
 import type { CommandIo } from '../../../commands/cli/io.ts';
 import { parseLockArgument } from '../../../commands/cli/lock-name.ts';
-import { ProgressLine } from '../../../commands/cli/progress.ts';
+import { ProgressLine } from '../../audit-logs/progress.ts';
 import { renderDiagnosisReport } from './diagnosis-text.ts';
 import { askedPeriodOf } from '../../../commands/cli/review-io.ts';
 import { diagnoseNeedsCluster } from './sources.ts';
 import { ownNamespaceOf } from '../../../commands/cli/own-namespace.ts';
-import { auditSourceOf } from '../../../inspect/audit-logs/command-source.ts';
+import { auditSourceOf } from '../../audit-logs/command-source.ts';
 
 export interface DiagnoseOptions extends KubeconfigFlags {
   readonly lock?: string;

@@ -4,22 +4,14 @@ import type { WriterRun } from '../audit/audited-locks.ts';
 import { isCandidateFact, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { isLockNameIncomplete } from '../../diagnosis/evidence/lock-names.ts';
 import { OverlapDetector } from '../audit/overlaps.ts';
-import type { AuditEvent } from '../../../inspect/audit-logs/audit-check.ts';
-import { auditedWritesOf, targetKindOf } from '../../../inspect/audit-logs/audit-event.ts';
-import {
-  lockEventFilter,
-  diagnosisFilter,
-  filterFieldsOf,
-} from '../../../inspect/audit-logs/audit-filters.ts';
-import { AuditHistories } from '../../../inspect/audit-logs/audit-history.ts';
-import type { AuditRequestFields } from '../../../inspect/audit-logs/audit-line.ts';
-import {
-  readAuditLogs,
-  unusableLogError,
-  type AuditLogSource,
-} from '../../../inspect/audit-logs/audit-log.ts';
-import { PolicyTestRequests } from '../../../inspect/audit-logs/audit-tests.ts';
-import { PodRequestReader } from '../../../inspect/audit-logs/audit-pods.ts';
+import type { AuditEvent } from '../../audit-logs/audit-check.ts';
+import { auditedWritesOf, targetKindOf } from '../../audit-logs/audit-event.ts';
+import { lockEventFilter, diagnosisFilter, filterFieldsOf } from '../../audit-logs/audit-filters.ts';
+import { AuditHistories } from '../../audit-logs/audit-history.ts';
+import type { AuditRequestFields } from '../../audit-logs/audit-line.ts';
+import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../audit-logs/audit-log.ts';
+import { PolicyTestRequests } from '../../audit-logs/audit-tests.ts';
+import { PodRequestReader } from '../../audit-logs/audit-pods.ts';
 import { IncidentAudit } from '../audit/incident-audit.ts';
 import { inputFileName, readLogFile, streamLogAsUtf8 } from '../../../text/input/files.ts';
 import { longLinesMessage } from '../../../text/input/looks-like.ts';
@@ -35,7 +27,7 @@ import {
 } from './log-evidence.ts';
 import { NewestRecords } from './newest-records.ts';
 import type { WorkQuestion } from './work.ts';
-import { inputCaveats, describeDamagedEvents } from '../../../inspect/audit-logs/input-caveats.ts';
+import { inputCaveats, describeDamagedEvents } from '../../audit-logs/input-caveats.ts';
 
 interface FilesQuestion extends Omit<WorkQuestion, 'sinceMs'> {
   readonly logs: readonly string[];

@@ -28,7 +28,7 @@ import {
 import type { Clock } from '../../../runtime/clock.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
-import type { AuditLogSource } from '../../../inspect/audit-logs/audit-log.ts';
+import type { AuditLogSource } from '../../audit-logs/audit-log.ts';
 import { ClusterReader } from '../../../inspect/cluster/reading/cluster-reader.ts';
 import type { LockProblem } from '../../../inspect/locks/finding-codes.ts';
 import type { LogLineCounts } from './log-evidence.ts';

@@ -11,7 +11,7 @@ import {
   type PodTerm,
   type PodElectionRole,
   mayBeLeaderWork,
-} from '../../../inspect/audit-logs/work/role.ts';
+} from '../../audit-logs/role.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { leaseExpiryToleranceMs } from '../../../history/term.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';

@@ -1,14 +1,14 @@
 /** `lockwarden fence suggest`: prints a LockFence for a lock's holder, based on its writes in an audit log or on its permissions. */
-import { auditFilterForUser } from '../../../inspect/audit-logs/audit-filters.ts';
-import { readAuditLogs, unusableLogError } from '../../../inspect/audit-logs/audit-log.ts';
+import { auditFilterForUser } from '../../audit-logs/audit-filters.ts';
+import { readAuditLogs, unusableLogError } from '../../audit-logs/audit-log.ts';
 import { withKubeClient } from '../../../inspect/cluster/reading/connect.ts';
 import { suggestFence, type AuditEventReader } from './suggestion.ts';
 import { formatData } from '../../../text/print/data.ts';
 import { printable } from '../../../text/print/text.ts';
 import { locateLock, type LockArgumentOptions } from '../../../commands/cli/lock-name.ts';
 import type { CommandIo } from '../../../commands/cli/io.ts';
-import { describeDamagedEvents } from '../../../inspect/audit-logs/input-caveats.ts';
-import { auditSourceOf } from '../../../inspect/audit-logs/command-source.ts';
+import { describeDamagedEvents } from '../../audit-logs/input-caveats.ts';
+import { auditSourceOf } from '../../audit-logs/command-source.ts';
 
 interface FenceSuggestOptions extends LockArgumentOptions {
   /** A file, or `-` for standard input. */

@@ -29,11 +29,11 @@ import { fenceForWrites } from './suggested-resources.ts';
 import type { FenceProposal } from './suggested-entries.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { printable } from '../../../text/print/text.ts';
-import { PodRequestReader } from '../../../inspect/audit-logs/audit-pods.ts';
+import { PodRequestReader } from '../../audit-logs/audit-pods.ts';
 import { impersonationUnknownMessage, canImpersonate } from './read-impersonation.ts';
 import { PodWriteCollector, type CurrentElectionState } from './pod-writes.ts';
 import { proposeFromRbac } from './writable.ts';
-import type { AuditEvent } from '../../../inspect/audit-logs/audit-check.ts';
+import type { AuditEvent } from '../../audit-logs/audit-check.ts';
 
 interface FenceSuggestion {
   /** The LockFence, which only warns. */

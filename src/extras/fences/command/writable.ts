@@ -10,7 +10,7 @@ import { certificateWritesCaveat } from './suggested-resources.ts';
 import { fenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { joinWords } from '../../../text/print/words.ts';
-import { isWriteVerb } from '../../../inspect/audit-logs/audit-event.ts';
+import { isWriteVerb } from '../../audit-logs/audit-event.ts';
 
 /** An RBAC rule that allows writes. */
 type Rule = Readonly<Record<'apiGroups' | 'resources', readonly string[]>>;

@@ -3,8 +3,8 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { runPreflightCommand } from '../../../../src/commands/preflight/preflight.ts';
 import { runReplayCommand, type ReplayOptions } from '../../../../src/commands/replay/replay.ts';
-import { lockEventFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
-import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
+import { lockEventFilter } from '../../../../src/extras/audit-logs/audit-filters.ts';
+import { readAuditLogs } from '../../../../src/extras/audit-logs/audit-log.ts';
 import type { ReplayReport } from '../../../../src/commands/replay/replay-report.ts';
 import { jsonValueAt, isObject, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { mergePatch } from '../../../../src/core/locks/merge-patch.ts';
@@ -17,7 +17,7 @@ import {
   withTheft,
 } from '../../../support/inspect/audit-events.ts';
 import { resultOf, testIo, type Result } from '../../../support/commands/io.ts';
-import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
+import type { AuditEvent } from '../../../../src/extras/audit-logs/audit-check.ts';
 
 const lockwardenNamespace = 'lockwarden-system';
 

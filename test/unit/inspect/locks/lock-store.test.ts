@@ -1,7 +1,7 @@
 /** The commands judge with a replica's table, so they see what a replica sees beside a lock. */
 import { expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { AuditLogCounts } from '../../../../src/inspect/audit-logs/audit-reader.ts';
+import { AuditLogCounts } from '../../../../src/extras/audit-logs/audit-reader.ts';
 import { replayReport } from '../../../../src/commands/replay/replay-report.ts';
 import { observedWriteOf } from '../../../../src/inspect/locks/seen-write.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { sortLines } from '../../../../src/text/input/sort-lines.ts';
+import { sortLines } from '../../../../src/extras/audit-logs/sort-lines.ts';
 import { cases } from '../../../support/effort.ts';
 
 async function* sort(batches: readonly (readonly string[])[], runLength: number): AsyncGenerator<string> {

@@ -4,7 +4,7 @@ import { workloadKindOfResource } from '../../kube-client/workload-resources.ts'
 import { isWriteVerb, targetKindOf } from './audit-event.ts';
 import type { AuditRequestFields } from './audit-line.ts';
 import type { AuditRequest } from './audit-check.ts';
-import { mayBeLeaderWork } from './work/role.ts';
+import { mayBeLeaderWork } from './role.ts';
 
 export interface AuditEventFilter {
   /**

@@ -1,7 +1,7 @@
 /** Which events of an audit log belong to policy tests. */
 import { expect, it } from 'vitest';
-import { PolicyTestRequests } from '../../../../src/inspect/audit-logs/audit-tests.ts';
-import { checkAuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
+import { PolicyTestRequests } from '../../../../src/extras/audit-logs/audit-tests.ts';
+import { checkAuditEvent } from '../../../../src/extras/audit-logs/audit-check.ts';
 
 const at = (second: number): string => new Date(second * 1_000).toISOString();
 const marked = { 'leases.lockwarden.dev/tested-until': at(100) };

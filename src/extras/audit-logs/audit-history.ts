@@ -17,7 +17,7 @@ import type { LeadershipTerm } from '../../history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { auditedWritesOf, type AuditedWrite } from './audit-event.ts';
-import { stateAfterWrite, type KnownLockState } from '../locks/seen-write.ts';
+import { stateAfterWrite, type KnownLockState } from '../../inspect/locks/seen-write.ts';
 import { isSystemLease } from '../../policy/election-locks.ts';
 
 export interface FollowedLock {

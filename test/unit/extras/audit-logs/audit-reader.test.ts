@@ -1,6 +1,6 @@
 /** What is read from one line of an audit log. */
 import { describe, expect, it } from 'vitest';
-import { AuditLogCounts } from '../../../../src/inspect/audit-logs/audit-reader.ts';
+import { AuditLogCounts } from '../../../../src/extras/audit-logs/audit-reader.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { eventsOf } from '../../../support/inspect/audit-events.ts';
 import { writesInLine } from '../../../support/inspect/reports.ts';

@@ -7,8 +7,8 @@ import { parseTimestampMs as millisecondsOf } from '../../core/locks/recorded-ti
 import { lockKindOf } from '../../core/locks/registry.ts';
 import { requesterOf } from '../../core/locks/write.ts';
 import type { AuditRequestFields } from './audit-line.ts';
-import { memoizeLast } from '../locks/last-result.ts';
-import type { AuditedRequest, ObservedLockWrite } from '../locks/seen-write.ts';
+import { memoizeLast } from '../../inspect/locks/last-result.ts';
+import type { AuditedRequest, ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
 import type { AuditBody, AuditEvent, RawAuditEvent } from './audit-check.ts';
 

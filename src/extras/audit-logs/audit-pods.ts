@@ -6,13 +6,7 @@ import { describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey } from '../../core/locks/write.ts';
-import {
-  podTermOf,
-  electionRoleAt,
-  type PodRequest,
-  type PodTerm,
-  type PodElectionRole,
-} from './work/role.ts';
+import { podTermOf, electionRoleAt, type PodRequest, type PodTerm, type PodElectionRole } from './role.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';

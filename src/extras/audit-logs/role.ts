@@ -1,8 +1,8 @@
 /** Tells from the terms of locks whether a pod was a holder, a former holder or a standby when it made a request. Pure. */
-import { isSameWorkload, containsPodName, differInReplicaSet } from '../../../core/holder/pod-names.ts';
-import type { PodBoundToToken } from '../../../history/event.ts';
-import { leaderWritesMin } from '../../../history/contest.ts';
-import { mayBeLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../../history/term.ts';
+import { isSameWorkload, containsPodName, differInReplicaSet } from '../../core/holder/pod-names.ts';
+import type { PodBoundToToken } from '../../history/event.ts';
+import { leaderWritesMin } from '../../history/contest.ts';
+import { mayBeLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../history/term.ts';
 
 /** A request in an audit log, with what is needed to recognise a leader's work. Times are Unix milliseconds. */
 export interface PodRequest {

@@ -6,15 +6,15 @@ import {
   auditFilterForUser,
   lockEventFilter,
   type AuditEventFilter,
-} from '../../../../src/inspect/audit-logs/audit-filters.ts';
-import { scanAuditLine } from '../../../../src/inspect/audit-logs/audit-line.ts';
-import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
-import type { AuditEntry } from '../../../../src/inspect/audit-logs/audit-order.ts';
-import { AuditFileReader, AuditLogCounts } from '../../../../src/inspect/audit-logs/audit-reader.ts';
+} from '../../../../src/extras/audit-logs/audit-filters.ts';
+import { scanAuditLine } from '../../../../src/extras/audit-logs/audit-line.ts';
+import { readAuditLogs } from '../../../../src/extras/audit-logs/audit-log.ts';
+import type { AuditEntry } from '../../../../src/extras/audit-logs/audit-order.ts';
+import { AuditFileReader, AuditLogCounts } from '../../../../src/extras/audit-logs/audit-reader.ts';
 import type { LogPiece } from '../../../../src/text/input/piece.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../../../support/inspect/audit-events.ts';
-import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
+import type { AuditEvent } from '../../../../src/extras/audit-logs/audit-check.ts';
 import { cases } from '../../../support/effort.ts';
 import { fenceRejectionSuffix } from '../../../../src/webhook/registration/fence-names.ts';
 

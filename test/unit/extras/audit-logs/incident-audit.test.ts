@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { diagnosisFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
-import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
+import { diagnosisFilter } from '../../../../src/extras/audit-logs/audit-filters.ts';
+import { readAuditLogs } from '../../../../src/extras/audit-logs/audit-log.ts';
 import { IncidentAudit } from '../../../../src/extras/diagnosis/audit/incident-audit.ts';
 import { a, Scene } from '../../extras/diagnosis/command/support/scene.ts';
 import { testIo } from '../../../support/commands/io.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkAuditEvent, type AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
+import { checkAuditEvent, type AuditEvent } from '../../../../src/extras/audit-logs/audit-check.ts';
 import { asUnchecked } from '../../../../src/core/locks/json.ts';
 
 const empty = checkAuditEvent({});
