@@ -10,9 +10,12 @@ import {
 import {
   PastWriteChecker,
   type PastWriteCheckerOptions,
-} from '../../../src/inspect/past-writes/past-write-checker.ts';
-import { preflightReport, type PreflightReport } from '../../../src/commands/preflight/preflight-report.ts';
-import { replayReport, type ReplayReport } from '../../../src/commands/replay/replay-report.ts';
+} from '../../../src/extras/preflight/past-writes/past-write-checker.ts';
+import {
+  preflightReport,
+  type PreflightReport,
+} from '../../../src/extras/preflight/preflight/preflight-report.ts';
+import { replayReport, type ReplayReport } from '../../../src/extras/preflight/replay/replay-report.ts';
 import { observedWriteOf } from '../../../src/inspect/locks/seen-write.ts';
 import { loadPoliciesFromFiles } from '../../../src/inspect/policy-files/lint.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';

@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { runExplainCommand } from '../../../src/commands/explain/explain.ts';
 import { olderLockWarnings } from '../../../src/commands/install/older-locks.ts';
 import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
-import { runPreflightCommand } from '../../../src/commands/preflight/preflight.ts';
+import { runPreflightCommand } from '../../../src/extras/preflight/preflight/preflight.ts';
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { leaderAnnotation } from '../../../src/core/locks/annotation.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { objectPath } from '../../../src/kube-client/paths.ts';
 import { runExplainCommand } from '../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
-import { runPreflightCommand } from '../../../src/commands/preflight/preflight.ts';
+import { runPreflightCommand } from '../../../src/extras/preflight/preflight/preflight.ts';
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { renderLockListPage } from '../../../src/extras/live-page/page.ts';
 import { LockHistoryStore } from '../../../src/inspect/locks/lock-store.ts';

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../../../src/kube-client/client.ts';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
-import { runPreflightCommand } from '../../../../src/commands/preflight/preflight.ts';
+import { runPreflightCommand } from '../../../../src/extras/preflight/preflight/preflight.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
 import { textAt } from '../../../../src/core/locks/json.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';

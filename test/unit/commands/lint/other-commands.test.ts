@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { runFenceCommand } from '../../../../src/extras/fences/command/fence.ts';
 import { runRenderCommand } from '../../../../src/commands/render/render.ts';
-import { runReplayCommand } from '../../../../src/commands/replay/replay.ts';
+import { runReplayCommand } from '../../../../src/extras/preflight/replay/replay.ts';
 import { describeUntestedPolicies } from '../../../../src/commands/test/untested.ts';
 import { files, read } from '../../../project/style/tree.ts';
 import { manifestWith } from '../../../support/features/fence.ts';

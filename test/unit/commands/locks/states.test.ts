@@ -4,7 +4,7 @@ import { objectPath } from '../../../../src/kube-client/paths.ts';
 import type { CommandIo } from '../../../../src/commands/cli/io.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runRenderCommand } from '../../../../src/commands/render/render.ts';
-import { runPreflightCommand } from '../../../../src/commands/preflight/preflight.ts';
+import { runPreflightCommand } from '../../../../src/extras/preflight/preflight/preflight.ts';
 import { runReleaseCommand } from '../../../../src/commands/release/release.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { AuditLogCounts } from '../../../../src/extras/audit-logs/audit-reader.ts';
-import { replayReport } from '../../../../src/commands/replay/replay-report.ts';
+import { replayReport } from '../../../../src/extras/preflight/replay/replay-report.ts';
 import { observedWriteOf } from '../../../../src/inspect/locks/seen-write.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import { formatMetaV1Time } from '../../../../src/core/locks/recorded-time.ts';

@@ -1,7 +1,7 @@
 /** `replay` takes a short way for routine renewals. Nothing may depend on which way a write took. */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { PastWriteChecker } from '../../../../src/inspect/past-writes/past-write-checker.ts';
+import type { PastWriteChecker } from '../../../../src/extras/preflight/past-writes/past-write-checker.ts';
 import { writesOf, type RecordedWrite } from '../../../support/recordings.ts';
 import { eventOf, eventsOf, microTime, type AuditEvent } from '../../../support/inspect/audit-events.ts';
 import { lease, orders, t0, type Written } from '../../../support/inspect/leases.ts';

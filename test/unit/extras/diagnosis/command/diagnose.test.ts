@@ -5,7 +5,7 @@ import {
 } from '../../../../../src/extras/diagnosis/command/diagnose.ts';
 import { separateLockArgument } from '../../../../../src/extras/diagnosis/command/flags.ts';
 import { runLocksCommand } from '../../../../../src/commands/locks/locks.ts';
-import { runReplayCommand } from '../../../../../src/commands/replay/replay.ts';
+import { runReplayCommand } from '../../../../../src/extras/preflight/replay/replay.ts';
 import { runReviewTimelineCommand } from '../../../../../src/commands/review/timeline.ts';
 import { newLoss } from '../../../../../src/extras/diagnosis/evidence/evidence.ts';
 import type { LockLossIncident } from '../../../../../src/extras/diagnosis/incidents/incident.ts';
