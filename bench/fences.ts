@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { createKubeClient } from '../src/kube-client/client.ts';
 import { fenceObjects, fencePolicyName } from '../src/extras/fences/objects.ts';
 import { Namespace } from '../test/support/kube-client/cluster.ts';
-import { createFencedTeam, install, podNames } from '../test/integration/support/fenced-team.ts';
+import { createFencedTeam, install, podNames } from '../test/integration/extras/fences/fenced-team.ts';
 import { allPermissions, createTestNamespace } from '../test/support/identities.ts';
 import { startPlane } from './support/control-plane.ts';
 import { startControllerRuntime } from './support/peer.ts';

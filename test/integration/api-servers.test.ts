@@ -13,7 +13,7 @@ import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { CandidateProcess } from '../../src/extras/demo/elector.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../support/kube-client/cluster.ts';
-import { createFencedTeam, podNames, work, type FencedTeam } from './support/fenced-team.ts';
+import { createFencedTeam, podNames, work, type FencedTeam } from './extras/fences/fenced-team.ts';
 import { patience } from './support/installation.ts';
 import { ownNamespace } from './support/requests.ts';
 import { untilShared } from './support/shared-lock.ts';

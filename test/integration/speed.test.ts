@@ -9,8 +9,8 @@ import { readYaml } from '../../src/text/input/yaml.ts';
 import { patience } from '../support/patience.ts';
 import { MemoryLease, MemoryLock } from '../support/election/memory-lock.ts';
 import { clusterPolicy, find, many, policy } from '../support/features/lint.ts';
-import { startServing } from '../support/features/read-api.ts';
-import { diagnosed, time } from '../support/features/diagnosis.ts';
+import { startServing } from '../support/extras/read-api/read-api.ts';
+import { diagnosed, time } from '../support/extras/diagnosis/diagnosis.ts';
 
 it('the read API lists a page of 100,000 locks in two seconds', async () => {
   const serving = await startServing();

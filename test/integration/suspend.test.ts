@@ -6,7 +6,7 @@ import type { ClusterStatus } from '../../src/commands/status/report.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { failureOf, microTime, Namespace } from '../support/kube-client/cluster.ts';
 import { allPermissions, createTestNamespace } from '../support/identities.ts';
-import { createFencedTeam, createWork, podNames, work } from './support/fenced-team.ts';
+import { createFencedTeam, createWork, podNames, work } from './extras/fences/fenced-team.ts';
 import { Installation, patience } from './support/installation.ts';
 import { createPolicy, getObject, mergePatch } from './support/requests.ts';
 import { ownWebhookConfigurationApiPath } from '../support/paths.ts';

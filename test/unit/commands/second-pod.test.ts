@@ -10,7 +10,7 @@ import { checkMayEnforce } from '../../../src/commands/review/may-enforce.ts';
 import type { Decision } from '../../../src/core/decision.ts';
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
 import { failure } from '../../support/kube-client/fake-api-server.ts';
-import { diagnosed, klog } from '../../support/features/diagnosis.ts';
+import { diagnosed, klog } from '../../support/extras/diagnosis/diagnosis.ts';
 import { t0 } from '../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../support/inspect/installed.ts';

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { objectAt } from '../../../src/core/locks/json.ts';
 import { read, root } from '../../project/style/tree.ts';
 import { MemoryLease } from '../../support/election/memory-lock.ts';
-import { diagnosed } from '../../support/features/diagnosis.ts';
+import { diagnosed } from '../../support/extras/diagnosis/diagnosis.ts';
 import {
   failure,
   kubeconfigText,

@@ -17,7 +17,7 @@ import { Namespace } from '../../../support/kube-client/cluster.ts';
 import { RecordingLogger } from '../../../support/kube-client/recorder.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { startCluster } from '../../support/cluster.ts';
-import { createFencedTeam, podNames, work, type FencedTeam } from '../../support/fenced-team.ts';
+import { createFencedTeam, podNames, work, type FencedTeam } from './fenced-team.ts';
 import { Applier, kubeconfigOfServiceAccount } from '../../support/manifests.ts';
 import { clientFor } from '../../support/requests.ts';
 

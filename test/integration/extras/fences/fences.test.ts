@@ -21,14 +21,7 @@ import { failureOf, microTime, Namespace, textOf } from '../../../support/kube-c
 import { RecordingLogger } from '../../../support/kube-client/recorder.ts';
 import { allPermissions, type PodIdentity } from '../../../support/identities.ts';
 import { startCluster } from '../../support/cluster.ts';
-import {
-  createFencedTeam,
-  createWork,
-  install,
-  podNames,
-  work,
-  type FencedTeam,
-} from '../../support/fenced-team.ts';
+import { createFencedTeam, createWork, install, podNames, work, type FencedTeam } from './fenced-team.ts';
 import { startLateApiServer } from '../../support/late-api-server.ts';
 import { Applier, kubeconfigOfServiceAccount } from '../../support/manifests.ts';
 import { clientFor } from '../../support/requests.ts';

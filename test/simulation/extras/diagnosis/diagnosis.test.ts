@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { describeLock } from '../../../../src/core/lock.ts';
 import type { LockLossIncident } from '../../../../src/extras/diagnosis/incidents/incident.ts';
-import { scoreOf } from '../../../support/features/diagnosis-score.ts';
+import { scoreOf } from '../../../support/extras/diagnosis/diagnosis-score.ts';
 import type { Cluster } from '../../cluster.ts';
 import { cutOff, inject, pause, type FaultName } from '../../faults.ts';
 import type { Pod } from '../../pod.ts';

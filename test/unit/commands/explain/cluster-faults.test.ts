@@ -5,7 +5,7 @@ import type { LockExplanation } from '../../../../src/commands/explain/explanati
 import type { LockFence } from '../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { overQuotaCondition } from '../../../../src/extras/fences/status.ts';
-import { fence, manifestWith } from '../../../support/features/fence.ts';
+import { fence, manifestWith } from '../../../support/extras/fences/fence.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { setImpersonation } from '../../inspect/support/impersonation.ts';
 import { resultOf } from '../../../support/commands/io.ts';

@@ -5,7 +5,7 @@ import { runRenderCommand } from '../../../../src/commands/render/render.ts';
 import { runReplayCommand } from '../../../../src/extras/preflight/replay/replay.ts';
 import { describeUntestedPolicies } from '../../../../src/commands/test/untested.ts';
 import { files, read } from '../../../project/style/tree.ts';
-import { manifestWith } from '../../../support/features/fence.ts';
+import { manifestWith } from '../../../support/extras/fences/fence.ts';
 import { testIo } from '../../../support/commands/io.ts';
 import {
   faultsIn,

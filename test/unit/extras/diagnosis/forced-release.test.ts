@@ -8,7 +8,7 @@ import {
   type DiagnosisEvidence,
 } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/extras/diagnosis/incidents/incident.ts';
-import { startMs, time } from '../../../support/features/diagnosis.ts';
+import { startMs, time } from '../../../support/extras/diagnosis/diagnosis.ts';
 
 type Source = (evidence: DiagnosisEvidence, second: number) => void;
 

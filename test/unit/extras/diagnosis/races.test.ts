@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { addChangeEvidence } from '../../../../src/extras/diagnosis/evidence/checked-writes.ts';
 import { emptyEvidence } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { mergeLosses } from '../../../../src/extras/diagnosis/evidence/merge.ts';
-import { startMs } from '../../../support/features/diagnosis.ts';
+import { startMs } from '../../../support/extras/diagnosis/diagnosis.ts';
 
 const lock = 'lease/team/orders';
 const logged = {

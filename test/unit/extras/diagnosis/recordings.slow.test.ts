@@ -6,7 +6,7 @@ import { runDiagnoseCommand } from '../../../../src/extras/diagnosis/command/dia
 import type { LockLossIncident } from '../../../../src/extras/diagnosis/incidents/incident.ts';
 import { temporaryFiles } from '../../../support/commands/files.ts';
 import { resultOf } from '../../../support/commands/io.ts';
-import { scoreOf, type Truth } from '../../../support/features/diagnosis-score.ts';
+import { scoreOf, type Truth } from '../../../support/extras/diagnosis/diagnosis-score.ts';
 
 const own = 'lockwarden.log';
 const candidates = 'candidates.log';

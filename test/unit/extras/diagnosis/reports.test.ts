@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { diagnosed } from '../../../support/features/diagnosis.ts';
+import { diagnosed } from '../../../support/extras/diagnosis/diagnosis.ts';
 
 const linesOf = (file: string): readonly string[] =>
   readFileSync(new URL(`../../fixtures/diagnosis/reports/${file}`, import.meta.url), 'utf8')

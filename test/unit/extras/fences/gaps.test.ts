@@ -7,7 +7,7 @@ import { installedFences, fenceWouldRejectPod } from '../../../../src/extras/fen
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { builtInResources } from '../../../../src/extras/fences/resources.ts';
 import { readyConditionOf } from '../../../../src/extras/fences/status.ts';
-import { fence } from '../../../support/features/fence.ts';
+import { fence } from '../../../support/extras/fences/fence.ts';
 
 const pod = 'operator-7d4b9c8f6d-x2x4z';
 const holder = { identity: `${pod}_1`, username: 'system:serviceaccount:team:operator' };

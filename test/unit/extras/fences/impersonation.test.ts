@@ -5,7 +5,7 @@ import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { ImpersonationCache } from '../../../../src/extras/fences/impersonation.ts';
 import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';
-import { fence } from '../../../support/features/fence.ts';
+import { fence } from '../../../support/extras/fences/fence.ts';
 
 let cluster: Cluster;
 let reviews: ImpersonationCache;

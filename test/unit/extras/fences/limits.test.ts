@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { FenceEntry } from '../../../../src/extras/fences/api.ts';
 import { FenceQuota } from '../../../../src/extras/fences/limits.ts';
 import { builtInResources } from '../../../../src/extras/fences/resources.ts';
-import { fence } from '../../../support/features/fence.ts';
+import { fence } from '../../../support/extras/fences/fence.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
 

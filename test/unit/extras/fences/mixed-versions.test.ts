@@ -4,7 +4,7 @@ import { objectAt } from '../../../../src/core/locks/json.ts';
 import type { LockFence } from '../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { rejectingPairs } from '../../features/support/mixes.ts';
-import { fence } from '../../../support/features/fence.ts';
+import { fence } from '../../../support/extras/fences/fence.ts';
 import { leaseOf } from './support/lease.ts';
 
 const leader = 'operator-7d4b9c8f6d-x2x4z';

@@ -4,7 +4,7 @@ import { metadataNameOf } from '../../../../src/webhook/registration/admission-p
 import { anchorObjects } from '../../../../src/webhook/registration/anchors.ts';
 import type { FenceEntry, LockFence } from '../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
-import { fence } from '../../../support/features/fence.ts';
+import { fence } from '../../../support/extras/fences/fence.ts';
 import { admissionObjectPathOf } from '../../../support/paths.ts';
 
 const fenceOf = (...writes: FenceEntry[]): LockFence => ({ ...fence, writes });

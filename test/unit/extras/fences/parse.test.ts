@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseFence } from '../../../../src/extras/fences/parse.ts';
-import { fence, manifestWith } from '../../../support/features/fence.ts';
+import { fence, manifestWith } from '../../../support/extras/fences/fence.ts';
 
 describe('parseFence', () => {
   it('reads a fence', () => expect(parseFence(manifestWith())).toEqual({ fence }));

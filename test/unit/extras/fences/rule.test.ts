@@ -6,7 +6,7 @@ import { quotedRenewTime } from '../../../../src/extras/fences/expressions.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { celRejectionOf } from '../../../../src/inspect/admission/admission-policy.ts';
-import { fence } from '../../../support/features/fence.ts';
+import { fence } from '../../../support/extras/fences/fence.ts';
 
 const leader = 'operator-7d4b9c8f6d-x2x4z';
 const other = 'operator-7d4b9c8f6d-b5n6m';

@@ -12,7 +12,7 @@ import {
 } from '../../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../../src/extras/diagnosis/incidents/incident.ts';
 import { describeRivals } from '../../../../../src/extras/diagnosis/candidates/rivals.ts';
-import { startMs } from '../../../../support/features/diagnosis.ts';
+import { startMs } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import type { DiagnosisFact, LockLoss } from '../../../../../src/symptoms/loss.ts';
 import {
   listedPodOf,

@@ -17,7 +17,7 @@ import { nextHistory, emptyHistory } from '../../../../../src/history/history.ts
 import { lockRecordOf } from '../../../../../src/core/time/stamps.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { leaseObject } from '../objects.ts';
-import { startMs, time } from '../../../../support/features/diagnosis.ts';
+import { startMs, time } from '../../../../support/extras/diagnosis/diagnosis.ts';
 
 const ms = (second: number): number => startMs + second * 1_000;
 const causesOf = (evidence: DiagnosisEvidence): readonly string[] =>

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { emptyEvidence } from '../../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { findWaitingCandidates } from '../../../../../src/extras/diagnosis/command/waiting.ts';
-import { diagnosed, klog } from '../../../../support/features/diagnosis.ts';
+import { diagnosed, klog } from '../../../../support/extras/diagnosis/diagnosis.ts';
 
 const standing = 'attempting to acquire leader lease team/orders...';
 const acquired = 'successfully acquired lease team/orders';

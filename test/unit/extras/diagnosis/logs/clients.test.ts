@@ -1,7 +1,7 @@
 /** One log for each client in src/extras/diagnosis/logs/wordings.ts. Each line follows two seconds after the one before. */
 import { expect, it } from 'vitest';
 import { libraryWordings } from '../../../../../src/extras/diagnosis/logs/wordings.ts';
-import { diagnosed, time } from '../../../../support/features/diagnosis.ts';
+import { diagnosed, time } from '../../../../support/extras/diagnosis/diagnosis.ts';
 
 const denied =
   'leases.coordination.k8s.io "orders" is forbidden: User "app" cannot get resource "leases" in API group "coordination.k8s.io" in the namespace "team"';

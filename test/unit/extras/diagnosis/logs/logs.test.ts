@@ -1,7 +1,7 @@
 /** The same incident in the ways that people save it, and the evidence around it in one file. */
 import { describe, expect, it } from 'vitest';
 import { formatIncidents } from '../../../../../src/extras/diagnosis/command/incident-text.ts';
-import { causesIn, diagnosed, klog, startMs, time } from '../../../../support/features/diagnosis.ts';
+import { causesIn, diagnosed, klog, startMs, time } from '../../../../support/extras/diagnosis/diagnosis.ts';
 
 type Line = readonly [second: number, text: string];
 

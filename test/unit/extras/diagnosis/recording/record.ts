@@ -24,7 +24,7 @@ import { FaultyProxy } from '../../../../support/faulty-proxy.ts';
 import { createTestNamespace } from '../../../../support/identities.ts';
 import { bystanders, faults, timeouts, type Fault, type Stage } from './faults.ts';
 import { lease, Pod, type Library } from './pod.ts';
-import { scoreOf, type Truth } from '../../../../support/features/diagnosis-score.ts';
+import { scoreOf, type Truth } from '../../../../support/extras/diagnosis/diagnosis-score.ts';
 import '../../../../support/cut-off.ts';
 import type { LockLossCause } from '../../../../../src/symptoms/loss.ts';
 

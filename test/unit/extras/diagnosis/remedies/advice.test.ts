@@ -1,6 +1,6 @@
 /** The advice for logs says only what the log shows. */
 import { describe, expect, it } from 'vitest';
-import { diagnosed, klog, time } from '../../../../support/features/diagnosis.ts';
+import { diagnosed, klog, time } from '../../../../support/extras/diagnosis/diagnosis.ts';
 
 const url = '"https://10.96.0.1:443/apis/coordination.k8s.io/v1/namespaces/team/leases/orders"';
 const read = `error retrieving resource lock team/orders: Get ${url}: context deadline exceeded`;

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { newLoss, emptyEvidence } from '../../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { addLossEvidence } from '../../../../../src/extras/diagnosis/incidents/incident-record.ts';
 import { diagnoseLockLosses } from '../../../../../src/extras/diagnosis/incidents/incident.ts';
-import { diagnosed, klog, startMs, time } from '../../../../support/features/diagnosis.ts';
+import { diagnosed, klog, startMs, time } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import { ended, expired, incidentOf, outage, textOf, type Case } from './support.ts';
 import type { DiagnosisFact, LockLoss } from '../../../../../src/symptoms/loss.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
-import { startMs } from '../../../../support/features/diagnosis.ts';
+import { startMs } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import { expired, flags, settingOf, stepsOf } from './support.ts';
 
 const container = { args: flags('15s', '10s') };

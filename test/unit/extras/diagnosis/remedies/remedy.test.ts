@@ -8,7 +8,7 @@ import {
 } from '../../../../../src/extras/diagnosis/remedies/programs.ts';
 import { jsonValueAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { lockPolicyDefinition } from '../../../../../src/policy/api.ts';
-import { diagnosed, klog, startMs } from '../../../../support/features/diagnosis.ts';
+import { diagnosed, klog, startMs } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import { expired, flags, incidentOf, outage, settingOf, stepsOf, textOf, type Case } from './support.ts';
 
 /** Runs a command in a shell whose `kubectl` prints its input and its arguments. */

@@ -5,7 +5,7 @@ import {
   identifyKnownProgram,
   programProfiles,
 } from '../../../../../src/extras/diagnosis/remedies/programs.ts';
-import { diagnosed, klog, startMs } from '../../../../support/features/diagnosis.ts';
+import { diagnosed, klog, startMs } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import {
   commandsOf,
   ended,

@@ -14,7 +14,7 @@ import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { leaseObject, type LeaseState } from '../objects.ts';
-import { startMs } from '../../../../support/features/diagnosis.ts';
+import { startMs } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import type { DiagnosisFact, LockLoss } from '../../../../../src/symptoms/loss.ts';
 
 export interface Case {

@@ -12,7 +12,7 @@ import type { LockFence } from '../../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../../src/extras/fences/objects.ts';
 import { failure, kubeconfigText, type Asked } from '../../../../support/kube-client/fake-api-server.ts';
 import { startCluster, type Cluster } from '../support/cluster.ts';
-import { fence, manifestWith } from '../../../../support/features/fence.ts';
+import { fence, manifestWith } from '../../../../support/extras/fences/fence.ts';
 import { leaseOf, microTimeOf } from '../support/lease.ts';
 import { resultOf, type Result } from '../../../../support/commands/io.ts';
 import { admissionObjectPathOf } from '../../../../support/paths.ts';

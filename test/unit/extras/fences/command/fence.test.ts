@@ -11,7 +11,7 @@ import {
 import { isClusterSuspendedCel } from '../../../../../src/webhook/registration/suspension.ts';
 import { runFenceCommand } from '../../../../../src/extras/fences/command/fence.ts';
 import { fenceObjects } from '../../../../../src/extras/fences/objects.ts';
-import { fence as operator, manifestWith } from '../../../../support/features/fence.ts';
+import { fence as operator, manifestWith } from '../../../../support/extras/fences/fence.ts';
 import { clusterPerTest, type Cluster } from '../../../../support/inspect/cluster.ts';
 import { testIo } from '../../../../support/commands/io.ts';
 import { admissionCollectionPathOf } from '../../../../support/paths.ts';

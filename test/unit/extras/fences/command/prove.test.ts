@@ -8,7 +8,7 @@ import { runFenceProveCommand } from '../../../../../src/extras/fences/command/p
 import { runFenceSuggestCommand } from '../../../../../src/extras/fences/command/suggest.ts';
 import { failure, kubeconfigText } from '../../../../support/kube-client/fake-api-server.ts';
 import { startCluster, type Cluster } from '../support/cluster.ts';
-import { manifestWith } from '../../../../support/features/fence.ts';
+import { manifestWith } from '../../../../support/extras/fences/fence.ts';
 import { testIo } from '../../../../support/commands/io.ts';
 
 const leader = 'operator-7d4b9c8f6d-x2x4z';

@@ -6,7 +6,7 @@ import {
   type CandidatePodWrite,
 } from '../../../../../src/extras/fences/command/suggested-resources.ts';
 import { fenceForResources } from '../../../../../src/extras/fences/command/suggested-entries.ts';
-import { manifestWith } from '../../../../support/features/fence.ts';
+import { manifestWith } from '../../../../support/extras/fences/fence.ts';
 import { manifestsIn } from '../../../../../src/text/input/manifests.ts';
 
 const write = (

@@ -10,7 +10,7 @@ import type { FenceLeases } from '../../../../../src/extras/fences/lease-facts.t
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { FenceLeaseReader } from '../../../../../src/extras/fences/replica/fence-leases.ts';
-import { fence } from '../../../../support/features/fence.ts';
+import { fence } from '../../../../support/extras/fences/fence.ts';
 import { leaseOf, microTimeOf } from '../support/lease.ts';
 
 const startMs = Date.parse('2026-01-01T00:00:00Z');

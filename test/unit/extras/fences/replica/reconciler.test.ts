@@ -12,7 +12,7 @@ import { fenceObjects } from '../../../../../src/extras/fences/objects.ts';
 import { failure } from '../../../../support/kube-client/fake-api-server.ts';
 import { RecordingLogger } from '../../../../support/kube-client/recorder.ts';
 import { conditionsOf, startCluster, type Cluster } from '../support/cluster.ts';
-import { fence as plain } from '../../../../support/features/fence.ts';
+import { fence as plain } from '../../../../support/extras/fences/fence.ts';
 import { admissionObjectPathOf } from '../../../../support/paths.ts';
 
 const fence = { ...plain, writes: [...plain.writes, { resources: ['secrets'], namespaces: ['team'] }] };

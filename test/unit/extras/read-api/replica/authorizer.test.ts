@@ -15,8 +15,8 @@ import {
   issuer,
   signingKey,
   type FakeCluster,
-} from '../../../../support/features/read-api-cluster.ts';
-import { createContext, t0, type TestContext } from '../../../../support/features/read-api.ts';
+} from '../../../../support/extras/read-api/read-api-cluster.ts';
+import { createContext, t0, type TestContext } from '../../../../support/extras/read-api/read-api.ts';
 import { patience } from '../../../../support/patience.ts';
 
 let context: TestContext;

@@ -5,7 +5,7 @@ import type { LockRef } from '../../../../../src/core/lock.ts';
 import { readApiLimits } from '../../../../../src/extras/read-api/replica/limits.ts';
 import { countsOf, valueOf } from '../../../../support/webhook/https.ts';
 import { recordOf, report } from './support/records.ts';
-import { startServing, type Reply, type Serving } from '../../../../support/features/read-api.ts';
+import { startServing, type Reply, type Serving } from '../../../../support/extras/read-api/read-api.ts';
 import { patience } from '../../../../support/patience.ts';
 
 const rejections = '/apis/review/v1/rejections';

@@ -8,7 +8,7 @@ import {
   type RejectionSubscription,
 } from '../../../../../src/extras/read-api/replica/rejection-stream.ts';
 import { recordOf, report } from './support/records.ts';
-import { createContext, t0, type TestContext } from '../../../../support/features/read-api.ts';
+import { createContext, t0, type TestContext } from '../../../../support/extras/read-api/read-api.ts';
 
 class Reader extends Writable {
   readonly lines: { type: string; object: { reviewUid?: string; count?: number; code?: number } }[] = [];

@@ -1,5 +1,5 @@
 /** The fence that most tests use. */
-import type { LockFence } from '../../../src/extras/fences/api.ts';
+import type { LockFence } from '../../../../src/extras/fences/api.ts';
 
 export const fence: LockFence = {
   name: 'operator',

@@ -1,6 +1,6 @@
 /** Compares diagnoses with the faults that were injected. */
-import type { LockLossIncident } from '../../../src/extras/diagnosis/incidents/incident.ts';
-import type { LockLossCause } from '../../../src/symptoms/loss.ts';
+import type { LockLossIncident } from '../../../../src/extras/diagnosis/incidents/incident.ts';
+import type { LockLossCause } from '../../../../src/symptoms/loss.ts';
 
 /** The true causes of each lock; none for a healthy one. */
 export type Truth = Readonly<Record<string, readonly LockLossCause[]>>;

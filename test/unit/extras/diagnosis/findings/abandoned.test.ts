@@ -1,20 +1,20 @@
 /** What `locks`, `status` and the page make of a lock that was left behind by a renaming. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
-import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import { renderLockDetailPage } from '../../../../src/extras/live-page/lock-page.ts';
-import { renderLockListPage } from '../../../../src/extras/live-page/page.ts';
-import { LiveLocks } from '../../../../src/extras/live-page/live-locks.ts';
-import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
-import { apiVersion } from '../../../../src/policy/api.ts';
-import { t0, type Written } from '../../../support/inspect/leases.ts';
-import { a, b, c } from '../../extras/diagnosis/command/support/scene.ts';
-import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
-import { install, metadataOf, ownNamespace } from '../../../support/inspect/installed.ts';
-import { resultOf, type Result } from '../../../support/commands/io.ts';
-import { processIo } from '../../../../src/commands/cli/io.ts';
+import { runExplainCommand } from '../../../../../src/commands/explain/explain.ts';
+import { runLocksCommand } from '../../../../../src/commands/locks/locks.ts';
+import { runStatusCommand } from '../../../../../src/commands/status/status.ts';
+import { renderLockDetailPage } from '../../../../../src/extras/live-page/lock-page.ts';
+import { renderLockListPage } from '../../../../../src/extras/live-page/page.ts';
+import { LiveLocks } from '../../../../../src/extras/live-page/live-locks.ts';
+import { monotonicMs } from '../../../../../src/core/time/time.ts';
+import { formatRfc3339Seconds } from '../../../../../src/text/print/words.ts';
+import { apiVersion } from '../../../../../src/policy/api.ts';
+import { t0, type Written } from '../../../../support/inspect/leases.ts';
+import { a, b, c } from '../command/support/scene.ts';
+import { clusterPerTest, type Cluster } from '../../../../support/inspect/cluster.ts';
+import { install, metadataOf, ownNamespace } from '../../../../support/inspect/installed.ts';
+import { resultOf, type Result } from '../../../../support/commands/io.ts';
+import { processIo } from '../../../../../src/commands/cli/io.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {

@@ -1,7 +1,7 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import { PortForward } from '@kubernetes/client-node/dist/portforward.js';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { openPortForward } from '../../../src/extras/read-api/port-forward.ts';
+import { openPortForward } from '../../../../src/extras/read-api/port-forward.ts';
 
 it.each([
   ['Unexpected server response: 403', '; it needs `get` and `create` on `pods/portforward`'],

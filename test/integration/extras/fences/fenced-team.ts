@@ -1,15 +1,15 @@
 /** A namespace whose pods elect a leader, and the fence around what it writes. */
 import type { KubeConfig } from '@kubernetes/client-node';
 
-import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
-import { kubeConfigWithToken } from '../../../src/kube-client/login/identity.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
-import { anchorObjects } from '../../../src/webhook/registration/anchors.ts';
-import type { LockFence } from '../../../src/extras/fences/api.ts';
-import { fenceObjects } from '../../../src/extras/fences/objects.ts';
-import { failureOf, microTime, Namespace } from '../../support/kube-client/cluster.ts';
-import { allPermissions, createTestNamespace, type TestNamespace } from '../../support/identities.ts';
-import { admissionCollectionPathOf } from '../../support/paths.ts';
+import { createKubeClient, type KubeClient } from '../../../../src/kube-client/client.ts';
+import { kubeConfigWithToken } from '../../../../src/kube-client/login/identity.ts';
+import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import { anchorObjects } from '../../../../src/webhook/registration/anchors.ts';
+import type { LockFence } from '../../../../src/extras/fences/api.ts';
+import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
+import { failureOf, microTime, Namespace } from '../../../support/kube-client/cluster.ts';
+import { allPermissions, createTestNamespace, type TestNamespace } from '../../../support/identities.ts';
+import { admissionCollectionPathOf } from '../../../support/paths.ts';
 
 /** Pods of a Deployment `operator`. */
 export const podNames = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'] as const;

@@ -1,8 +1,8 @@
 /** A cluster that issues tokens, knows users and permissions, and records each request. */
 import { exportJWK, generateKeyPair, SignJWT, type CryptoKey, type JWK } from 'jose';
-import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { objectAt, textAt } from '../../../src/core/locks/json.ts';
-import { failure, startFakeApiServer, type Asked } from '../kube-client/fake-api-server.ts';
+import type { KubeClient } from '../../../../src/kube-client/client.ts';
+import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { failure, startFakeApiServer, type Asked } from '../../kube-client/fake-api-server.ts';
 
 export const issuer = 'https://kubernetes.default.svc';
 export const audience = 'lockwarden-review';

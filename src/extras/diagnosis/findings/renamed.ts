@@ -1,5 +1,5 @@
 /** Tells why pods of one workload hold different locks: a rollout renamed the lock, which gives two leaders, or they are shards. Pure. */
-import { differInReplicaSet } from '../../core/holder/pod-names.ts';
+import { differInReplicaSet } from '../../../core/holder/pod-names.ts';
 
 /** A holder, with the pods of its workload that held its locks before it. */
 export interface HolderSuccession {

@@ -1,10 +1,10 @@
 /** Diagnoses logs that a test writes. Times are seconds after three o'clock. */
-import { emptyEvidence } from '../../../src/extras/diagnosis/evidence/evidence.ts';
+import { emptyEvidence } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
 import {
   diagnoseLockLosses,
   type LockLossDiagnosis,
-} from '../../../src/extras/diagnosis/incidents/incident.ts';
-import { CandidateLogReader } from '../../../src/extras/diagnosis/logs/candidate-log.ts';
+} from '../../../../src/extras/diagnosis/incidents/incident.ts';
+import { CandidateLogReader } from '../../../../src/extras/diagnosis/logs/candidate-log.ts';
 
 export const startMs = Date.parse('2026-03-01T03:00:00Z');
 export const time = (second: number): string => new Date(startMs + second * 1_000).toISOString();
