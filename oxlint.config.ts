@@ -11,7 +11,7 @@ const timerModules = { group: ['node:timers', 'node:timers/*'], message: simulat
 const clientModules = {
   group: [
     '**/kube-client/**',
-    ...['errors', 'event', 'objects', 'owner', 'pod-reports', 'resource', 'unix-ms'].map(
+    ...['errors', 'event', 'objects', 'owner', 'pod-reports', 'pod-workloads', 'resource', 'unix-ms'].map(
       (name) => `!**/kube-client/${name}.ts`,
     ),
   ],
@@ -99,6 +99,7 @@ export default defineConfig({
         'regexp/no-super-linear-move': ['error', { report: 'potential' }],
       },
     },
+    { files: ['src/**/*.ts'], jsPlugins: ['./tools/lint-extras.ts'], rules: { 'extras/apart': 'error' } },
     {
       // test/project/style/structure.test.ts also rejects `new Date()` and `import.meta` there.
       files: ['src/core/**/*.ts'],
@@ -122,7 +123,9 @@ export default defineConfig({
     {
       // The code of a replica. The exceptions handle sockets and files, or make the real `sleep`.
       files: [
-        'src/{certificates,diagnosis,enforcing,features,history,kube-client,policy,runtime,webhook}/**/*.ts',
+        'src/{certificates,enforcing,features,history,kube-client,policy,runtime,symptoms,webhook}/**/*.ts',
+        'src/extras/*/replica/**/*.ts',
+        'src/extras/{failover,fences}/*.ts',
       ],
       excludeFiles: [
         'src/extras/read-api/replica/{handler,rejection-stream}.ts',
@@ -142,10 +145,10 @@ export default defineConfig({
     },
     {
       files: [
-        'src/{diagnosis,enforcing,history}/**/*.ts',
+        'src/{enforcing,history,symptoms}/**/*.ts',
+        'src/extras/diagnosis/{candidates,causes,evidence,incidents,lockouts,logs,remedies}/*.ts',
         'src/inspect/cluster/{checks,rows,snapshot}/**/*.ts',
       ],
-      excludeFiles: ['src/extras/diagnosis/replica/**/*.ts'],
       rules: { 'no-restricted-imports': ['error', { patterns: [timerModules, clientModules] }] },
     },
     {

@@ -106,9 +106,17 @@ export function fieldReference(): string {
   ].join('\n\n')}\n`;
 }
 
+/** The subcommands in the order of `--help`, without `help` itself. */
+function listedIn(command: Command): readonly Command[] {
+  return command
+    .createHelp()
+    .visibleCommands(command)
+    .filter((each) => command.commands.includes(each));
+}
+
 function* commandsOf(command: Command, name: string): Generator<readonly [string, Command]> {
   const visible = new Help().visibleCommands(command);
-  for (const each of command.commands) {
+  for (const each of listedIn(command)) {
     if (!visible.includes(each)) continue;
     yield [`${name} ${each.name()}`, each];
     yield* commandsOf(each, `${name} ${each.name()}`);
@@ -205,12 +213,10 @@ function commandSection(name: string, command: Command, shared: readonly Row[]):
   ].join('\n\n');
 }
 
-/** The commands in the groups of `lockwarden --help`, with the one for newcomers first. */
+/** The commands in the groups of `lockwarden --help`. */
 function indexOf(program: Command): string {
-  const visible = new Help().visibleCommands(program).filter((each) => program.commands.includes(each));
   const link = (command: Command): string => `[${code(command.name())}](#lockwarden-${command.name()})`;
-  return [...Map.groupBy(visible, (command) => command.helpGroup())]
-    .sort(([a], [b]) => Number(b.startsWith('Start')) - Number(a.startsWith('Start')))
+  return [...Map.groupBy(listedIn(program), (command) => command.helpGroup())]
     .map(([group, commands]) => `- ${group} ${commands.map(link).join(', ')}`)
     .join('\n');
 }

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { vi } from 'vitest';
 
-import { CandidateProcess, type CandidateEvent } from '../../src/extras/demo/elector.ts';
+import { CandidateProcess, type CandidateEvent } from '../../src/sandbox/candidate-process.ts';
 import type { TestNamespace } from '../support/identities.ts';
 import type { Program } from './programs.ts';
 

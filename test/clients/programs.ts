@@ -2,7 +2,7 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 
-import type { CandidateOptions } from '../../src/extras/demo/elector.ts';
+import type { CandidateOptions } from '../../src/sandbox/candidate-process.ts';
 import { runCommand } from '../../src/sandbox/run-command.ts';
 import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 

@@ -11,7 +11,7 @@ import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
-import { CandidateProcess } from '../../src/extras/demo/elector.ts';
+import { CandidateProcess } from '../../src/sandbox/candidate-process.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../support/kube-client/cluster.ts';
 import { createFencedTeam, podNames, work, type FencedTeam } from './extras/fences/fenced-team.ts';
 import { patience } from './support/installation.ts';

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } fr
 import type { KubeError } from '../../src/kube-client/errors.ts';
 import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
 import { startControlPlane, type ControlPlane } from '../support/audited-plane.ts';
-import { CandidateProcess, type CandidateOptions } from '../../src/extras/demo/elector.ts';
+import { CandidateProcess, type CandidateOptions } from '../../src/sandbox/candidate-process.ts';
 import { failureOf } from '../support/kube-client/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { candidate, identityForms } from '../support/identity-forms.ts';

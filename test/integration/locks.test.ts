@@ -9,7 +9,7 @@ import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { LockRow } from '../../src/inspect/cluster/rows/lock-rows.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/extras/demo/elector.ts';
+import { CandidateProcess } from '../../src/sandbox/candidate-process.ts';
 import { withRecord } from '../support/kube-client/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

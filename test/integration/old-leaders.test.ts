@@ -7,7 +7,7 @@ import type { KubeError } from '../../src/kube-client/errors.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { reportPodRunning, writePodKubeconfig } from '../../src/extras/demo/cluster.ts';
-import { CandidateProcess } from '../../src/extras/demo/elector.ts';
+import { CandidateProcess } from '../../src/sandbox/candidate-process.ts';
 import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime } from '../support/kube-client/cluster.ts';

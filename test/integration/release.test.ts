@@ -12,7 +12,7 @@ import { readLock } from '../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/extras/demo/elector.ts';
+import { CandidateProcess } from '../../src/sandbox/candidate-process.ts';
 import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';
 import { failureOf, microTime, Namespace, withRecord, withSpec } from '../support/kube-client/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';

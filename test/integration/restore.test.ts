@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { CandidateProcess } from '../../src/extras/demo/elector.ts';
+import type { CandidateProcess } from '../../src/sandbox/candidate-process.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { minorVersion } from './support/binaries.ts';

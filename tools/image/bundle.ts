@@ -5,7 +5,6 @@ import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { build, type BuildOptions, type Metafile, type Plugin } from 'esbuild';
-import { refreshScript } from '../../src/extras/live-page/refresh-script.ts';
 import { replacementOf, replacements, urlOf } from './replacements.ts';
 
 /** The checkout. */
@@ -31,10 +30,10 @@ const replicaOnly: BuildOptions = { entryPoints: { lockwarden: 'src/commands/ser
 const oneFile: BuildOptions = { entryPoints: { lockwarden: 'src/main.ts' }, splitting: false };
 
 /** Fails the build if a replacement is not used: its library has then changed, and the bundle may have the large part again. */
-export const replacing = (isReplicaOnly = false): Plugin => ({
+export const replacing = (): Plugin => ({
   name: 'replacements',
   setup(builder) {
-    const unused = new Set(replacements.filter((each) => !isReplicaOnly || each.isForCommands !== true));
+    const unused = new Set(replacements.filter((each) => each.isOptional !== true));
     builder.onResolve({ filter: /./ }, ({ path, importer }) => {
       const replacement = replacementOf(path, pathToFileURL(importer).href);
       if (replacement === undefined) return undefined;
@@ -62,11 +61,24 @@ const lazyBuiltIns: Plugin = {
   },
 };
 
-const browserScript: Plugin = {
-  name: 'browser script',
+/** A module named `*-script.ts` reads a script for the browser from a file. The bundle gets the text instead. */
+const browserScripts: Plugin = {
+  name: 'browser scripts',
   setup(builder) {
-    const contents = `export const refreshScript = ${JSON.stringify(refreshScript)};`;
-    builder.onLoad({ filter: /refresh-script\.ts$/ }, () => ({ contents }));
+    builder.onLoad({ filter: /\/src\/extras\/.*-script\.ts$/ }, async ({ path }) => {
+      const texts = Object.entries((await import(pathToFileURL(path).href)) as object);
+      return {
+        contents: texts.map(([name, text]) => `export const ${name} = ${JSON.stringify(text)};`).join('\n'),
+      };
+    });
+  },
+};
+
+/** The list of extras also names their commands, which a replica never loads. */
+const withoutCommands: Plugin = {
+  name: 'without commands',
+  setup(builder) {
+    builder.onResolve({ filter: /^\.\/[\w-]+\/commands\.ts$/ }, () => ({ external: true }));
   },
 };
 
@@ -86,7 +98,7 @@ export async function bundle(
     target: 'node26',
     // The `main` of jsonc-parser is a UMD module, whose imports a bundler cannot follow.
     mainFields: ['module', 'main'],
-    plugins: [replacing(isReplicaOnly), lazyBuiltIns, browserScript],
+    plugins: [...(isReplicaOnly ? [withoutCommands] : []), replacing(), lazyBuiltIns, browserScripts],
     // Comments and indentation go, but names stay for stack traces. `NODE_OPTIONS=--enable-source-maps` gives lines, too.
     minifyWhitespace: true,
     // Node prints the whole line of an uncaught error.

@@ -7,8 +7,8 @@ export interface Replacement {
   readonly specifier: string;
   /** The file in this folder that is loaded instead. */
   readonly file: string;
-  /** A replica does not load the importer. */
-  readonly isForCommands?: true;
+  /** Only an extra's command loads the importer, so a bundle may lack it. */
+  readonly isOptional?: true;
 }
 
 const clientNode = '@kubernetes/client-node';
@@ -25,7 +25,7 @@ export const replacements: readonly Replacement[] = [
     importer: `${clientNode}/dist/portforward.js`,
     specifier: './gen/index.js',
     file: 'no-models.ts',
-    isForCommands: true,
+    isOptional: true,
   },
   { importer: 'zod/v4/classic/external.js', specifier: '../locales/index.js', file: 'no-locales.ts' },
   { importer: 'zod/v4/core/index.js', specifier: '../locales/index.js', file: 'no-locales.ts' },

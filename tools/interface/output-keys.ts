@@ -73,7 +73,7 @@ function printsJson(call: ts.CallExpression): boolean {
 /** The handler sends every answer as an `object`, so these are taken from where they are built. */
 function readApiValues(program: Program): readonly Value[] {
   const literals = ownFiles(program)
-    .filter((file) => fileOf(file).startsWith('features/read-api/'))
+    .filter((file) => fileOf(file).startsWith('extras/read-api/replica/'))
     .flatMap(descendants)
     .filter(ts.isObjectLiteralExpression)
     .filter(({ parent }) => ts.isReturnStatement(parent));

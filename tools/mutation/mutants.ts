@@ -78,7 +78,8 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     'src/webhook/{canary,facts,policies,replica}/*.ts',
     'src/extras/diagnosis/replica/**/*.ts',
     'src/features/{bypasses,policy-conditions,summary}/**/*.ts',
-    'src/features/*/replica/{fence-leases,policy-checks,service-accounts}.ts',
+    'src/features/lint/replica/{policy-checks,service-accounts}.ts',
+    'src/extras/fences/replica/fence-leases.ts',
     'src/features/lockouts/replica/reporter.ts',
   ],
 };

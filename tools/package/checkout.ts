@@ -1,5 +1,5 @@
 /** Bundles the command for a checkout, and lists the files that it is made of. tools/image/checkout.js runs it until one of them changes. */
-import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundle, root } from '../image/bundle.ts';
 
@@ -11,7 +11,7 @@ const otherSources = [
   'tsconfig.json',
   'tools/image/bundle.ts',
   'tools/image/replacements.ts',
-  'src/extras/live-page/browser/refresh.js',
+  ...globSync('src/**/browser/*.js', { cwd: root }),
 ];
 
 /** A program can set a file's time of modification, as `cp -p` and `rsync` do, but not this one. */

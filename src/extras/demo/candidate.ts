@@ -1,6 +1,6 @@
 /**
  * One candidate of the demo. Each is a separate process, so that the demo can kill and freeze it. It runs lockwarden's elector, with the
- * flags, output and exit codes that elector.ts expects.
+ * flags, output and exit codes that sandbox/candidate-process.ts expects.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -14,7 +14,7 @@ import { Elector, leaseLock, type ElectorOptions } from '../../election/elector.
 import { messageOf } from '../../runtime/errors.ts';
 import { untilAborted } from '../../runtime/ports.ts';
 import { textAt } from '../../core/locks/json.ts';
-import type { CandidateEvent } from './elector.ts';
+import type { CandidateEvent } from '../../sandbox/candidate-process.ts';
 
 type Report = (event: CandidateEvent['event'], details?: Partial<CandidateEvent>) => void;
 

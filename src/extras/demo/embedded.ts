@@ -16,7 +16,7 @@ import { goModuleFolder } from '../../sandbox/pins.ts';
 import type { ProgressPrinter } from '../../text/print/progress.ts';
 import * as cluster from './cluster.ts';
 import { DemoLog } from './demo-log.ts';
-import type { CandidateOptions } from './elector.ts';
+import type { CandidateOptions } from '../../sandbox/candidate-process.ts';
 import { installLockwarden } from './installation.ts';
 import { runDemoReplica } from './replica.ts';
 import { reviewDemo } from './review.ts';
@@ -82,7 +82,7 @@ export function lockwardenCommandLine(): readonly [string, ...string[]] {
   return isSea() ? [process.execPath] : [process.execPath, packageFilePath('bin/lockwarden.js')];
 }
 
-/** The command that runs a candidate, which is lockwarden itself (see ../flags.ts). */
+/** The command that runs a candidate, which is lockwarden itself (see flags.ts). */
 function candidateProgram(): Pick<CandidateOptions, 'binary' | 'command'> {
   const [binary, ...script] = lockwardenCommandLine();
   return { binary, command: [...script, 'demo-candidate'] };

@@ -15,7 +15,7 @@ import type { ViolationReason } from '../../core/reasons.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { standInPolicyNames } from '../../webhook/replica/names.ts';
 import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueClientName } from './cluster.ts';
-import type { CandidateProcess } from './elector.ts';
+import type { CandidateProcess } from '../../sandbox/candidate-process.ts';
 import type { ReviewedWrite } from './review.ts';
 import { leaseRecordFromSpec, type LeaseRecord } from '../../election/record.ts';
 

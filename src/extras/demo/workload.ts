@@ -6,7 +6,7 @@ import { get, patch, remove } from '../../kube-client/requests.ts';
 import { pods } from '../../kube-client/resources.ts';
 import type { ControlPlane } from '../../sandbox/control-plane.ts';
 import { createPodWithKubeconfig, reportPodRunning } from './cluster.ts';
-import { CandidateProcess, type CandidateOptions } from './elector.ts';
+import { CandidateProcess, type CandidateOptions } from '../../sandbox/candidate-process.ts';
 
 type Template = Omit<CandidateOptions, 'identity' | 'kubeconfig'>;
 

@@ -20,9 +20,9 @@ import { isReleaseDenied } from '../../inspect/cluster/snapshot/loaded-policies.
 import type { FailoverForecast } from '../../policy/dead-holder.ts';
 import { dualLockKindOf } from '../../core/locks/dual-lock.ts';
 import { readReleaseStop } from './stop.ts';
-import { PolicyStore } from '../../policy/store.ts';
-import { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
-import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { LockLoader } from '../../inspect/cluster/reading/lock-loader.ts';
+import type { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
 import { HolderFenceChecker } from './fences.ts';
 import type { FenceCheckResult } from './plan.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';

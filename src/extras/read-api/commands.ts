@@ -3,8 +3,8 @@ import { CliCommand } from '../../commands/cli/command.ts';
 import { commandAdders } from '../../commands/cli/seams.ts';
 import { liveSources } from '../../inspect/logs/seams.ts';
 
-/** Those that the program does not have are skipped. */
-const readers = ['lockwarden review', 'lockwarden review show', 'lockwarden ui'];
+/** The names of those commands. Those that the program does not have are skipped. */
+const readers = ['review', 'show', 'ui'];
 
 export function plugIn(): void {
   commandAdders.push(addToReaders);
@@ -14,7 +14,7 @@ export function plugIn(): void {
 const loadSource = () => import('./source.ts');
 
 function addToReaders(command: CliCommand): void {
-  if (readers.includes(command.fullName)) addLiveFlags(command);
+  if (readers.includes(command.name())) addLiveFlags(command);
   for (const each of command.commands) if (each instanceof CliCommand) addToReaders(each);
 }
 

@@ -6,7 +6,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CandidateProcess, type CandidateEvent } from '../../../src/extras/demo/elector.ts';
+import { CandidateProcess, type CandidateEvent } from '../../../src/sandbox/candidate-process.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
 
 export type Kind = 'ours' | 'client-go';

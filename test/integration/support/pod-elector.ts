@@ -1,7 +1,7 @@
 /** Runs client-go's electors with the credentials of pods. */
 import { inject, vi } from 'vitest';
 
-import { CandidateProcess, type CandidateOptions } from '../../../src/extras/demo/elector.ts';
+import { CandidateProcess, type CandidateOptions } from '../../../src/sandbox/candidate-process.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 
 /**

@@ -24,7 +24,7 @@ it('a build fails with each replacement that it has not used', async () => {
   const stdin = { contents: "export * from 'zod';", resolveDir: root };
   const building = build({ stdin, bundle: true, write: false, logLevel: 'silent', plugins: [replacing()] });
   await expect(building).rejects.toThrow('client-node/dist/config.js does not import undici');
-  await expect(building).rejects.toHaveProperty('errors.length', 8);
+  await expect(building).rejects.toHaveProperty('errors.length', 7);
 });
 
 it('the router that replaces the index of express is the one that express exports', async () => {

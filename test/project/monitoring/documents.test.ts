@@ -43,7 +43,7 @@ describe('docs/reference/metrics.md', () => {
 });
 
 describe('docs/reference/logs.md', () => {
-  const source = files('src/{webhook,features,diagnosis,election}/**/*.ts').map(read).join('\n');
+  const source = files('src/{webhook,features,symptoms,extras,election}/**/*.ts').map(read).join('\n');
   const tables = read('docs/reference/logs.md')
     .split('\n\n')
     .filter((block) => block.startsWith('| `msg` |'));

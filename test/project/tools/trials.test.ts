@@ -11,7 +11,7 @@ it('the trials run every file that has a long form or a property test', () => {
   );
   expect(varying.length).toBeGreaterThan(40);
   expect(varying.filter((path) => !selected.has(path))).toEqual([]);
-  for (const path of ['kind/outage', 'kind/failover', 'integration/stand-in'])
+  for (const path of ['kind/outage', 'kind/extras/failover/failover', 'integration/stand-in'])
     expect(selected).toContain(`test/${path}.test.ts`);
   expect(selected).not.toContain('test/kind/command.test.ts');
 });

@@ -175,7 +175,9 @@ describe('a feature that fails', () => {
     const parts = 'memories|failures|store|roster|heartbeat|canary|holders|webhookWatch';
     const subscribes = new RegExp(String.raw`\b(?:${parts})\??\.on(?:[A-Z]\w*)?\(|\bmemories\.follow\(`);
     expect(read('src/webhook/facts/holders.ts')).toMatch(subscribes);
-    const found = files('src/{features,diagnosis}/**/*.ts').filter((path) => subscribes.test(read(path)));
+    const found = files('src/{features,extras}/*/replica/**/*.ts').filter((path) =>
+      subscribes.test(read(path)),
+    );
     expect(found).toEqual([]);
   });
 });

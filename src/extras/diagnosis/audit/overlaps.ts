@@ -8,7 +8,7 @@ import { kubectlResourceName } from '../../../extras/fences/resources.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { doTermsOverlap } from '../../../history/term.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
-import { wasLockRenamed, type HolderSuccession } from '../findings/renamed.ts';
+import { wasLockRenamed, type HolderSuccession } from '../evidence/renamed.ts';
 import { usualDeadlineMs } from '../evidence/timing.ts';
 import { PossibleLocks } from './possible-locks.ts';
 import {

@@ -2,7 +2,7 @@
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { parseLockRef } from '../../../core/lock.ts';
 import { containsNodeName, containsPodName } from '../../../core/holder/pod-names.ts';
-import { wasLockRenamed, type HolderSuccession } from './renamed.ts';
+import { wasLockRenamed, type HolderSuccession } from '../evidence/renamed.ts';
 import { workloadNameOf, type WorkloadPod } from '../../../inspect/cluster/snapshot/pods/workloads.ts';
 import type { FetchedPod } from './replica-findings.ts';
 

@@ -20,7 +20,7 @@ import { findJsonRecords } from '../../../text/input/log-records.ts';
 import type { ObservedLockout } from '../../diagnosis/evidence/evidence.ts';
 import { toObservedLockout } from './incidents.ts';
 import type { LogOrigin } from '../../diagnosis/logs/candidate-log.ts';
-import { timestampOfLogLine } from '../../../text/input/line-time.ts';
+import { timestampOfLogLine } from '../logs/line-time.ts';
 
 interface Rejection {
   readonly lock: string;

@@ -4,7 +4,7 @@ import { csvCellsOf } from '../../../text/input/csv.ts';
 import type { TimePeriod } from '../../../features/summary/coverage.ts';
 import type { DiagnosisEvidence } from '../evidence/evidence.ts';
 import { matchingEntries, messageKey, logLevelPattern, type EntryHeader, type LogEntry } from './entries.ts';
-import { toOneZone, timestampOfLogLine, type LogLineTimestamp } from '../../../text/input/line-time.ts';
+import { toOneZone, timestampOfLogLine, type LogLineTimestamp } from './line-time.ts';
 import { addProcessEvidence, type DatedRemark } from './process-log.ts';
 import {
   classifyRemark,

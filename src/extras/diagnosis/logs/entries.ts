@@ -5,11 +5,7 @@
 import { workloadOf } from '../../../core/holder/pod-names.ts';
 import { findJsonRecords } from '../../../text/input/log-records.ts';
 import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
-import {
-  parseTimestampValue,
-  findTimestampInText,
-  type LogLineTimestamp,
-} from '../../../text/input/line-time.ts';
+import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';
 
 export interface LogEntry {
   /** The message, followed by its structured fields as `key="value"`. */

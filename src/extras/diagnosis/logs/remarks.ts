@@ -4,7 +4,7 @@ import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from 
 import { ownElectionLeaseName } from '../../../webhook/replica/names.ts';
 import { classifyRequestError, shortenedError, type LockRequestErrorKind } from '../evidence/failure.ts';
 import { unknownLockName, type PartialLockName } from '../evidence/lock-names.ts';
-import { findTimestampInText } from '../../../text/input/line-time.ts';
+import { findTimestampInText } from './line-time.ts';
 import {
   libraryWordings,
   faultWordings,

@@ -14,7 +14,7 @@ import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts'
 import { textAt } from '../../../../src/core/locks/json.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import type { ControlPlane } from '../../../../src/sandbox/control-plane.ts';
-import type { CandidateOptions } from '../../../../src/extras/demo/elector.ts';
+import type { CandidateOptions } from '../../../../src/sandbox/candidate-process.ts';
 import { resultOf, testIo } from '../../../support/commands/io.ts';
 import { createTestNamespace, type TestNamespace } from '../../../support/identities.ts';
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';

@@ -10,7 +10,7 @@ import { createKubeClient, type KubeClient } from '../../../../src/kube-client/c
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import type { ControlPlane } from '../../../../src/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../../../src/extras/demo/elector.ts';
+import { CandidateProcess } from '../../../../src/sandbox/candidate-process.ts';
 import {
   failureOf,
   microTime,

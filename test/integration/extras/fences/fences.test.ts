@@ -15,7 +15,7 @@ import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { builtInResources } from '../../../../src/extras/fences/resources.ts';
 import { readServedResources } from '../../../../src/extras/fences/served.ts';
 import type { ControlPlane } from '../../../support/audited-plane.ts';
-import { CandidateProcess } from '../../../../src/extras/demo/elector.ts';
+import { CandidateProcess } from '../../../../src/sandbox/candidate-process.ts';
 import { objectsWith } from '../../../../tools/render.ts';
 import { failureOf, microTime, Namespace, textOf } from '../../../support/kube-client/cluster.ts';
 import { RecordingLogger } from '../../../support/kube-client/recorder.ts';

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../../../src/kube-client/client.ts';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
-import type { CandidateProcess } from '../../../../src/extras/demo/elector.ts';
+import type { CandidateProcess } from '../../../../src/sandbox/candidate-process.ts';
 import { DemoScenario } from '../../../../src/extras/demo/scenario.ts';
 
 vi.mock('node:timers/promises', () => ({ setTimeout: () => Promise.resolve() }));

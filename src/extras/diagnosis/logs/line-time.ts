@@ -1,5 +1,5 @@
 /** Finds the timestamp in a log line. A missing time zone, year or date is completed from the other lines. Pure. */
-import { parseLooseMs } from './spellings.ts';
+import { parseLooseMs } from '../../../text/input/spellings.ts';
 
 export interface LogLineTimestamp {
   /** Unix milliseconds. A time without a zone is read as UTC, which containers use by default. */

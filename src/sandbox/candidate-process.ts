@@ -1,6 +1,6 @@
 /** Starts a candidate of an election as a child process, and reads the events that it prints. The demo and the tests use it. */
 import { createInterface } from 'node:readline';
-import { Subprocess } from '../../sandbox/subprocess.ts';
+import { Subprocess } from './subprocess.ts';
 
 /** One JSON line that a candidate prints. `at` is in RFC 3339, by its own clock. */
 export interface CandidateEvent {
