@@ -11,12 +11,10 @@ FROM ${BUILDER} AS program
 ARG PROGRAM=built
 WORKDIR /work
 COPY package.json package-lock.json .npmrc ./
-COPY tools/node/package.json tools/node/
 COPY packages/election/package.json packages/election/
 RUN [ "${PROGRAM}" = prebuilt ] || npm ci --ignore-scripts
 # .dockerignore limits this to the sources, and build/image if it exists.
 COPY . .
-# An npm script would run on the checkout's Node, which does not start in every builder.
 RUN [ "${PROGRAM}" = prebuilt ] || node tools/image/program.ts
 
 FROM ${BASE}

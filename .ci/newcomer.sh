@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tries the README's commands as a newcomer runs them: in a new copy, with this machine's own Node and npm, and no Go.
+# Tries the README's commands as a newcomer runs them: in a new copy, and without Go.
 # It reports to reports/newcomer.json in vitest's format.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
@@ -21,14 +21,12 @@ fi
 cd "$work/copy" || exit
 
 installs_quietly() {
-  npm ci 2>&1 | tee "$work/log" && node_modules/.bin/node --version && [ "$(grep -ci warn "$work/log")" -le 20 ]
+  npm ci 2>&1 | tee "$work/log" && [ "$(grep -ci warn "$work/log")" -le 20 ]
 }
 starts_without_scripts() {
-  npm ci --silent --ignore-scripts && npm start -- --once && node_modules/.bin/node --version
+  npm ci --silent --ignore-scripts && npm start -- --once
 }
 installs_the_command() {
-  # A new clone has no Node of its own, so the build runs on this machine's.
-  rm -f node_modules/.bin/node
   npm install --global --install-links --prefix "$work/global" ./ && survives_an_update
 }
 links_the_command() {

@@ -1,6 +1,6 @@
 version: 2
 
-# The image and the checkout must have the same Node, so one pull request raises both.
+# The image and the executables must have the same Node, so one pull request raises both.
 multi-ecosystem-groups:
   dependencies:
     schedule: { interval: weekly }
@@ -8,7 +8,7 @@ multi-ecosystem-groups:
 # Each waits a week, in which a malicious version is usually withdrawn. Security updates do not wait.
 updates:
   - package-ecosystem: npm
-    directory: /
+    directories: [/, /tools/release/node]
     multi-ecosystem-group: dependencies
     patterns: ['*']
     cooldown: { default-days: 7 }

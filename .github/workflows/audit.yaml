@@ -30,7 +30,7 @@ jobs:
       - if: ${{ !cancelled() }}
         run: |
           curl --fail --silent --show-error --output "$RUNNER_TEMP/node.json" https://nodejs.org/dist/index.json
-          npx node tools/release/audit-node.ts "$RUNNER_TEMP/node.json"
+          node tools/release/audit-node.ts "$RUNNER_TEMP/node.json"
       # Only Debian's packages: the others in the base belong to npm and Yarn, which a replica never runs.
       - if: ${{ !cancelled() }}
         run: |

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 
-/** The path of a user's shell, without the checkout's Node. */
+/** The path of a user's shell, without the programs of the checkout's packages. */
 export const systemPath = (process.env['PATH'] ?? '')
   .split(':')
   .filter((folder) => !folder.includes('/node_modules/'))

@@ -8,7 +8,7 @@ import { describeProgram } from './story.ts';
 import type { Setup } from './world.ts';
 import { identityForms } from './writes.ts';
 
-const usage = `Usage: npx node test/search/run.ts [FLAGS]
+const usage = `Usage: node test/search/run.ts [FLAGS]
 
   --stranger N       writes of the thief (default 2)
   --honest N         writes of the leader and the candidate (default 1)

@@ -1,5 +1,14 @@
 /** Builds archives that need no Node installation: a single executable application and its data files. */
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execaSync } from 'execa';
@@ -31,7 +40,7 @@ const dataFiles = [
 ];
 
 /**
- * Builds an archive for this machine, and for each other system whose Node is in npm's cache or can be downloaded.
+ * Builds an archive for each system whose Node is in npm's cache or can be downloaded.
  * LIMIT: macOS runs only signed programs, and `codesign` is on macOS only.
  */
 export async function buildExecutables(release: string, name: string): Promise<readonly Archive[]> {
@@ -39,17 +48,16 @@ export async function buildExecutables(release: string, name: string): Promise<r
   try {
     await bundle(work, { isOneFile: true });
     await buildReplica(join(work, 'dist'));
+    const builder = builderNode(work);
     return executableNodes()
       .filter(({ os }) => os === 'linux' || process.platform === 'darwin')
       .flatMap((node) => {
         const nodeFolder = nodeOf(node.build, work);
         if (nodeFolder === null) {
-          console.warn(
-            `no archive for ${node.os}-${node.arch}: ${node.build.name} is not installed and cannot be downloaded`,
-          );
+          console.warn(`no archive for ${node.os}-${node.arch}: ${node.build.name} cannot be downloaded`);
           return [];
         }
-        return [archive({ ...node, nodeFolder, work, release, name })];
+        return [archive({ ...node, nodeFolder, builder, work, release, name })];
       });
   } finally {
     rmSync(work, { recursive: true });
@@ -63,7 +71,7 @@ interface Node {
 }
 
 /**
- * The builds of tools/node that can become a single executable.
+ * The pinned builds that can become a single executable.
  * LIMIT: Node supports none on Intel Macs, which use the npm package instead. SOURCE: https://github.com/nodejs/node/issues/62893
  */
 export function executableNodes(): readonly Node[] {
@@ -75,12 +83,25 @@ export function executableNodes(): readonly Node[] {
     });
 }
 
-/** The folder of that package, or null if it cannot be downloaded. @throws Error as `unpackNode` */
+/**
+ * The path of the pinned Node for this machine, which builds the executables. The user's Node may prepare them in another version's format.
+ *
+ * @throws Error if there is none, or as `unpackNode`
+ */
+function builderNode(work: string): string {
+  const system = `${process.platform}-${process.arch}`;
+  const build = nodeBuilds()[system];
+  if (build === undefined) throw new Error(`no build of Node is pinned for ${system}`);
+  const folder = nodeOf(build, work);
+  if (folder === null) throw new Error(`${build.name}@${build.version} cannot be downloaded`);
+  return join(folder, 'bin/node');
+}
+
+/** Downloads a build into `work`, once. Returns its folder, or null if it cannot be downloaded. @throws Error as `unpackNode` */
 function nodeOf(build: NodeBuild, work: string): string | null {
   const { name, version } = build;
-  // `npm ci` has checked this one.
-  if (name === `node-${process.platform}-${process.arch}`) return join(root, 'node_modules', name);
   const folder = join(work, name);
+  if (existsSync(folder)) return join(folder, 'package');
   mkdirSync(folder);
   const pack = ['pack', '--silent', '--prefer-offline', '--pack-destination', folder, `${name}@${version}`];
   if (execaSync('npm', pack, { stdio: 'ignore', reject: false }).failed) return null;
@@ -94,14 +115,16 @@ function nodeOf(build: NodeBuild, work: string): string | null {
  */
 export function unpackNode({ name, version, integrity }: NodeBuild, file: string): string {
   if (integrityOf(file) !== integrity)
-    throw new Error(`the registry’s ${name}@${version} does not have the digest in package-lock.json`);
+    throw new Error(
+      `the registry’s ${name}@${version} does not have the digest in tools/release/node/package-lock.json`,
+    );
   const folder = dirname(file);
   unpackArchive(file, folder);
   return join(folder, 'package');
 }
 
 /** Writes a copy of Node that runs the bundle in `work`. SOURCE: https://nodejs.org/docs/latest-v26.x/api/single-executable-applications.html */
-function writeExecutable(nodeFolder: string, work: string, output: string): void {
+function writeExecutable(builder: string, nodeFolder: string, work: string, output: string): void {
   const config = join(work, 'sea.json');
   const files = { main: join(work, 'lockwarden.js'), executable: join(nodeFolder, 'bin/node'), output };
   mkdirSync(dirname(output), { recursive: true });
@@ -109,22 +132,20 @@ function writeExecutable(nodeFolder: string, work: string, output: string): void
     config,
     JSON.stringify({ ...files, mainFormat: 'module', disableExperimentalSEAWarning: true }),
   );
-  run(process.execPath, ['--build-sea', config]);
+  run(builder, ['--build-sea', config]);
 }
 
-/** Copies Node's licence into an archive's folder. It covers V8, OpenSSL and ICU too, and must accompany every copy of Node. */
-export function copyNodeLicence(nodeFolder: string, folder: string): void {
-  cpSync(join(nodeFolder, 'LICENSE'), join(folder, 'NODE_LICENSE'));
-}
-
-function archive(parts: Node & Record<'nodeFolder' | 'work' | 'release' | 'name', string>): Archive {
-  const { os, arch, build, nodeFolder, work, release, name } = parts;
+function archive(
+  parts: Node & Record<'nodeFolder' | 'builder' | 'work' | 'release' | 'name', string>,
+): Archive {
+  const { os, arch, build, nodeFolder, builder, work, release, name } = parts;
   const top = `${name}-${os}-${arch}`;
   const folder = join(work, top);
   const executable = join(folder, 'bin/lockwarden');
-  writeExecutable(nodeFolder, work, executable);
+  writeExecutable(builder, nodeFolder, work, executable);
   if (os === 'darwin') run('codesign', ['--sign', '-', '--force', executable]);
-  copyNodeLicence(nodeFolder, folder);
+  // Node's licence covers V8, OpenSSL and ICU too, and must accompany every copy of Node.
+  cpSync(join(nodeFolder, 'LICENSE'), join(folder, 'NODE_LICENSE'));
   for (const path of dataFiles) cpSync(join(root, path), join(folder, path), { recursive: true });
   // For `lockwarden install`.
   cpSync(join(work, 'dist'), join(folder, 'dist'), {

@@ -1,20 +1,12 @@
 import { hash } from 'node:crypto';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { writeArchive } from '../../../tools/archive.ts';
-import { root } from '../../../tools/image/bundle.ts';
-import { copyNodeLicence, unpackNode } from '../../../tools/release/executables.ts';
+import { unpackNode } from '../../../tools/release/executables.ts';
 import { nodeBuilds } from '../../../tools/release/node-builds.ts';
+import { read } from '../style/tree.ts';
 
 it.each(['darwin-arm64', 'darwin-x64', 'linux-arm64', 'linux-x64'])('pins a Node for %s', (system) => {
   const build = nodeBuilds()[system];
@@ -22,13 +14,20 @@ it.each(['darwin-arm64', 'darwin-x64', 'linux-arm64', 'linux-x64'])('pins a Node
   expect(build?.integrity).toMatch(/^sha512-/);
 });
 
-it('puts Node’s licence into an archive', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'lockwarden-archive-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  copyNodeLicence(dirname(dirname(realpathSync(join(root, 'node_modules/.bin/node')))), folder);
-  expect(readFileSync(join(folder, 'NODE_LICENSE'), 'utf8')).toMatch(
-    /^Node\.js is licensed[^]*- V8, located/,
-  );
+it('installs no second Node into a checkout', () => {
+  const { packages } = JSON.parse(read('package-lock.json')) as {
+    packages: Record<string, { bin?: object }>;
+  };
+  const withNode = Object.entries(packages).filter(([, { bin = {} }]) => 'node' in bin);
+  expect(withNode).toEqual([]);
+});
+
+it('lets npm refuse to run a script on a Node that is too old for the command', () => {
+  const { engines, devEngines } = JSON.parse(read('package.json')) as {
+    engines: { node: string };
+    devEngines: unknown;
+  };
+  expect(devEngines).toEqual({ runtime: { name: 'node', version: engines.node } });
 });
 
 it('unpacks only the Node that the lock file names', () => {
