@@ -32,24 +32,29 @@ export class TokenBucket {
 
 /**
  * The most keys that have a bucket of their own.
- * LIMIT: a key that was forgotten starts with a full bucket, and the total still limits it.
+ * LIMIT: a key that was forgotten starts with a full bucket, and a total still limits it.
  */
 const keysMax = 10_000;
 
-/** A limit for each key, and one for all together. A key that is over its own limit takes nothing from the total. */
+/** A limit for each key, and optionally one for all together. A key that is over its own limit takes nothing from the total. */
 export class KeyedBuckets {
   readonly #perKey: RateLimit;
   readonly #byKey = new Map<string, TokenBucket>();
-  readonly #total: TokenBucket;
+  readonly #total: TokenBucket | undefined;
 
-  constructor(perKey: RateLimit, total: RateLimit) {
+  constructor(perKey: RateLimit, total?: RateLimit) {
     this.#perKey = perKey;
-    this.#total = new TokenBucket(total);
+    this.#total = total && new TokenBucket(total);
   }
 
   take(key: string, now: MonotonicMs): boolean {
     const bucket = this.#byKey.get(key) ?? new TokenBucket(this.#perKey);
     setInLruMap(this.#byKey, key, bucket, keysMax);
-    return bucket.take(now) && this.#total.take(now);
+    return bucket.take(now) && (this.#total?.take(now) ?? true);
+  }
+
+  /** Allows the key a full burst again. */
+  refill(key: string): void {
+    this.#byKey.delete(key);
   }
 }
