@@ -1,6 +1,7 @@
 /**
- * Moves a test to its stage: new namespaces that stand for those which the suite names, with copies of the policies that cover nothing
- * else. So a test meets no real lock, and two runs share no object. No I/O.
+ * Rewrites a test so that `lockwarden test --cluster` can run it beside real workloads. Each namespace that it names, such as `shop`, is
+ * replaced by a new one, such as `locktest-x7k2b`, and the policies are copied so that they apply only there. These namespaces and policies
+ * are the test's *stage*. So a test meets no real lock, and two runs share no object. No I/O.
  */
 import type { ClusterLockPolicySpec } from '../../../policy/api.ts';
 import type { Policy } from '../../../policy/policy.ts';
@@ -19,68 +20,69 @@ import { policiesIn } from '../../review/held-back.ts';
 
 /** The namespaces and policies that one test gets on a cluster. */
 export interface Stage {
-  /** The test with the names of the stage. */
+  /** The test, with the new namespaces in its lock and its users. */
   readonly test: Test;
+  /** The namespaces to create, with their labels. */
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly policies: readonly SuitePolicy[];
-  /** Puts the suite's names into a message that lacks them, such as one of the API server. */
+  /** Changes the new names in a message, such as one of the API server, back to those that the user has written. */
   readonly restore: (text: string) => string;
 }
 
-/** The name that a namespace of the suite has on the stage. */
-type Staged = (named: string) => string;
+/** Returns the new name of a namespace. One that the test does not use keeps its name. */
+type Rename = (original: string) => string;
 
 /**
  * Builds a test's stage, with a new namespace for each one that its lock or ServiceAccounts are in.
  * @param newId makes a unique end for a namespace's name. All have the same length.
  */
 export function stageOf(test: Test, suite: Suite, newId: () => string): Stage {
-  const accounts = principalsOf(test).filter((as) => as.kind === 'account');
-  const named = new Set([test.lock, ...accounts].map(({ namespace }) => namespace));
-  const names = new Map([...named].map((name) => [name, testNamespacePrefix + newId()]));
-  const staged: Staged = (name) => names.get(name) ?? name;
-  const labelsOf = (name: string): Labels => {
-    const { [namespaceNameLabel]: _, ...labels } = suite.namespaces.get(name) ?? {};
-    return { ...labels, [standsForLabel]: name };
-  };
-  const namespaces = new Map([...named].map((name) => [staged(name), labelsOf(name)]));
+  const accounts = principalsOf(test).filter((user) => user.kind === 'account');
+  const originals = [...new Set([test.lock, ...accounts].map(({ namespace }) => namespace))];
+  const newNames = new Map(originals.map((name) => [name, testNamespacePrefix + newId()]));
+  const rename: Rename = (name) => newNames.get(name) ?? name;
+  const namespaces = new Map(originals.map((name) => [rename(name), labelsOfCopy(name, suite)]));
   return {
-    test: movedTest(test, staged),
+    test: movedTest(test, rename),
     namespaces,
-    policies: movedPolicies(test.lock.namespace, suite, staged),
+    policies: movedPolicies(test.lock.namespace, suite, rename),
     restore: (text) => withSuiteNames(text, (name) => namespaces.get(name)?.[standsForLabel] ?? null),
   };
 }
 
-function movedTest(test: Test, staged: Staged): Test {
-  const moveUser = (as: Principal): Principal =>
-    as.kind === 'account'
-      ? { ...as, namespace: staged(as.namespace) }
-      : {
-          ...as,
-          name: movedSubject(as.name, staged),
-          groups: as.groups.map((each) => movedSubject(each, staged)),
-        };
-  const move = <T extends { readonly actor: Actor }>(owner: T): T => ({
-    ...owner,
-    actor: { ...owner.actor, as: moveUser(owner.actor.as) },
+/** The labels of a new namespace: the original's, and one with the original's name. Kubernetes sets the label with its own name. */
+function labelsOfCopy(original: string, suite: Suite): Labels {
+  const { [namespaceNameLabel]: _, ...labels } = suite.namespaces.get(original) ?? {};
+  return { ...labels, [standsForLabel]: original };
+}
+
+function movedTest(test: Test, rename: Rename): Test {
+  const move = <T extends { readonly actor: Actor }>(step: T): T => ({
+    ...step,
+    actor: { ...step.actor, as: movedUser(step.actor.as, rename) },
   });
-  const lock = { ...test.lock, namespace: staged(test.lock.namespace) };
+  const lock = { ...test.lock, namespace: rename(test.lock.namespace) };
   return { ...test, lock, start: test.start && move(test.start), steps: test.steps.map(move) };
 }
 
+function movedUser(user: Principal, rename: Rename): Principal {
+  if (user.kind === 'account') return { ...user, namespace: rename(user.namespace) };
+  const groups = user.groups.map((each) => movedSubject(each, rename));
+  return { ...user, name: movedSubject(user.name, rename), groups };
+}
+
 /**
- * Copies the policies that select the namespace `named`. A selector confines each ClusterLockPolicy to the stage. Its namespace pattern only
- * keeps the order of precedence.
+ * Copies the policies that select the namespace `original`. A `namespaceSelector` confines each ClusterLockPolicy to the new namespace.
+ * It also gets a pattern in `namespaces`, because those patterns decide which of two policies wins, and that must not change.
  */
-function movedPolicies(named: string, { store }: Suite, staged: Staged): readonly SuitePolicy[] {
-  const namespace = staged(named);
-  const policies = policiesIn(store, named);
-  const rankOf = ({ scope }: Policy): number => scope.namespaceRank(named, store.labelsOf(named)) ?? 0;
+function movedPolicies(original: string, { store }: Suite, rename: Rename): readonly SuitePolicy[] {
+  const namespace = rename(original);
+  const policies = policiesIn(store, original);
+  const rankOf = ({ scope }: Policy): number => scope.namespaceRank(original, store.labelsOf(original)) ?? 0;
   const ranks = [...new Set(policies.map(rankOf))].sort((a, b) => a - b);
   return policies.map((policy) => {
     const { ref } = policy;
-    const spec = movedSettings(policy.spec, staged);
+    const spec = movedSettings(policy.spec, rename);
     if (ref.kind === 'LockPolicy') return { ref: { ...ref, namespace }, spec };
     const { excludeNamespaces: _, ...kept } = spec.match ?? {};
     const rank = ranks.indexOf(rankOf(policy));
@@ -95,30 +97,27 @@ function movedPolicies(named: string, { store }: Suite, staged: Staged): readonl
 }
 
 /**
- * A pattern that matches a stage's namespace, and takes precedence over those of a lower rank. Ranks count from 0. A policy has no field for
- * its rank: the pattern with more literal characters wins.
+ * Makes a pattern that matches a new namespace, and wins over those of a lower rank. The pattern with more literal characters wins, so
+ * rank 0 gives `locktest-*`, rank 1 `locktest-x*`, and so on.
  */
 function patternWithRank(namespace: string, rank: number): string {
   const literalLength = testNamespacePrefix.length + rank;
   return `${namespace.slice(0, literalLength)}*`;
 }
 
-/**
- * Copies a policy's spec, with its ServiceAccounts moved to the stage. Expressions stay as they are, because lockwarden shows them the
- * suite's names.
- */
-function movedSettings(original: ClusterLockPolicySpec, staged: Staged): ClusterLockPolicySpec {
+/** Copies a policy's spec, with its ServiceAccounts in the new namespaces. CEL expressions stay, because they see the original names. */
+function movedSettings(original: ClusterLockPolicySpec, rename: Rename): ClusterLockPolicySpec {
   const spec = structuredClone(original);
   const { candidates = {}, exempt = {} } = spec;
   candidates.serviceAccounts &&= candidates.serviceAccounts.map((each) =>
-    each.replace(/^[^/]+(?=\/)/, staged),
+    each.replace(/^[^/]+(?=\/)/, rename),
   );
-  exempt.users &&= exempt.users.map((each) => movedSubject(each, staged));
-  exempt.groups &&= exempt.groups.map((each) => movedSubject(each, staged));
+  exempt.users &&= exempt.users.map((each) => movedSubject(each, rename));
+  exempt.groups &&= exempt.groups.map((each) => movedSubject(each, rename));
   return spec;
 }
 
 /** Replaces the namespace in the user name or group of a ServiceAccount. Other subjects stay as they are. */
-function movedSubject(subject: string, staged: Staged): string {
-  return subject.replace(/(?<=^system:serviceaccounts?:)[^:]+/, staged);
+function movedSubject(subject: string, rename: Rename): string {
+  return subject.replace(/(?<=^system:serviceaccounts?:)[^:]+/, rename);
 }
