@@ -1,12 +1,13 @@
 /**
- * Finds the fields of a lock policy that affect the stand-in, and merges several policies into one with the mildest value of each field.
- * Pure.
+ * Merges lock policies into one that rejects no more than any of them. The stand-in must never reject what the webhook would allow, so it
+ * uses this policy where it cannot work out which of them apply to a lock, as when too many name patterns overlap. Pure.
  */
 import { fieldNames, fields, type RelaxingField } from '../../policy/fields.ts';
 import type { PolicyLayer, Policy } from '../../policy/policy.ts';
 import { PolicyLockMatcher } from '../../policy/scope.ts';
 import { mergeExemptions } from './scope.ts';
 
+/** The fields that say whether the rules which the stand-in checks reject, warn or only audit. */
 const enforcementFields = [
   'enforcement',
   'rules[PrematureTakeover]',
@@ -14,39 +15,39 @@ const enforcementFields = [
   'rules[StrippedTiming]',
   'rules[EvidenceTampered]',
 ] as const;
-const relaxing = [
+/** The fields with which a policy can allow a write that the stand-in would otherwise reject. */
+const relaxingFields = [
   ...enforcementFields,
   'profile',
   ...fieldNames.filter((name) => fields[name].relaxes),
 ] as const;
 
+/** Whether a policy sets a floor, or any field that the stand-in depends on. */
 export function policyAffectsStandIn({ spec, layer }: Policy): boolean {
-  return spec.floor !== undefined || relaxing.some((field) => layer[field] !== undefined);
+  return spec.floor !== undefined || relaxingFields.some((field) => layer[field] !== undefined);
 }
 
-/**
- * Merges policies into one that has no floor, covers all locks, and relaxes each value as far as any of them does. Returns a list with that
- * policy, or an empty one if there are none.
- */
+/** Merges policies into one that covers all locks and has no floor. Returns a list of that policy, or an empty list if there are none. */
 export function mildestPolicyOf(policies: readonly Policy[]): readonly Policy[] {
-  const layer = mildestLayer(policies);
-  return policies
-    .slice(0, 1)
-    .map((first) => ({ ...first, spec: {}, scope: new PolicyLockMatcher(first.ref, {}), layer }));
+  const [first] = policies;
+  if (first === undefined) return [];
+  const allLocks = new PolicyLockMatcher(first.ref, {});
+  return [{ ...first, spec: {}, scope: allLocks, layer: mildestValuesOf(policies) }];
 }
 
-/** The mildest value of each field that affects the stand-in. The stand-in can only reject, so `Warn` also stands for `Audit`. */
-function mildestLayer(policies: readonly Policy[]): PolicyLayer {
+/** The values that the merged policy sets: the longest tolerance, all exemptions, and `Warn` wherever any policy does not reject. */
+function mildestValuesOf(policies: readonly Policy[]): PolicyLayer {
   const valuesOf = <F extends keyof PolicyLayer>(field: F) =>
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);
   const tolerances = valuesOf('tolerance');
   const exempt = valuesOf('exempt');
   const layer: PolicyLayer = {
-    // Any `profile` will do: in a LockPolicy, each discards the per-rule enforcement that ClusterLockPolicies set.
+    // A LockPolicy with a `profile` discards the `rules` of ClusterLockPolicies. Only that matters here, so any profile will do.
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,
     exempt: exempt.length > 0 ? mergeExemptions(exempt) : undefined,
   } satisfies Record<RelaxingField | 'profile', unknown>;
+  // The stand-in can only reject or allow, so `Warn` and `Audit` are the same to it.
   for (const field of enforcementFields)
     if (valuesOf(field).some((value) => value !== 'Deny')) layer[field] = 'Warn';
   return layer;
