@@ -101,6 +101,11 @@ export function mayBeLivenessLease({ record, isPatched }: LeadershipTerm): boole
   return record === null && isPatched;
 }
 
+/** Whether the term's start was not seen, so that it may have begun before the watch or log did. */
+export function mayHaveBegunEarlier({ fromMs }: LeadershipTerm): boolean {
+  return fromMs === -Infinity;
+}
+
 export function doTermsOverlap(a: LeadershipTerm, b: LeadershipTerm): boolean {
   return Math.max(a.fromMs, b.fromMs) < Math.min(a.endedMs, b.endedMs);
 }

@@ -13,7 +13,7 @@ import {
   mayBeLeaderWork,
 } from '../../audit-logs/role.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
-import { leaseExpiryToleranceMs } from '../../../history/term.ts';
+import { leaseExpiryToleranceMs, mayHaveBegunEarlier } from '../../../history/term.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 
 /** An election as its Lease and its pods show it now. Times are Unix milliseconds. */
@@ -23,11 +23,13 @@ export interface CurrentElectionState {
   readonly workload: string;
   /** The name of the holder's pod. */
   readonly pod: string;
-  /** When the holder acquired the lock; NaN if the Lease has no acquire time. */
-  readonly sinceMs: number;
+  /** When the holder acquired the lock; null if the Lease has no acquire time. */
+  readonly acquiredMs: number | null;
   /** The latest restart of any container, by pod name. */
   readonly restartsMs: ReadonlyMap<string, number>;
 }
+
+type Role = CandidatePodWrite['role'];
 
 interface LockWrite {
   readonly term: PodTerm;
@@ -35,8 +37,8 @@ interface LockWrite {
 }
 
 /** One pod's writes with the same resource and outcome. `role` is null before the audit log shows any holder. */
-interface Seen extends Omit<CandidatePodWrite, 'role'> {
-  readonly role: CandidatePodWrite['role'] | null;
+interface WriteGroup extends Omit<CandidatePodWrite, 'role'> {
+  readonly role: Role | null;
   readonly firstMs: number;
   readonly lastMs: number;
 }
@@ -48,10 +50,10 @@ export class PodWriteCollector {
   readonly #election: CurrentElectionState;
   readonly #lock: string;
   readonly #candidates: RegExp;
-  readonly #seen = new Map<string, Seen>();
+  readonly #groups = new Map<string, WriteGroup>();
   /** The latest successful write to the lock, by pod id. */
   readonly #renewals = new Map<string, LockWrite>();
-  /** By pod name. */
+  /** When each pod first read the lock, by pod name. */
   readonly #firstReadsMs = new Map<string, number>();
   /** The log's first successful write to the lock by a candidate. */
   #firstLockWrite: LockWrite | null = null;
@@ -83,9 +85,9 @@ export class PodWriteCollector {
   }
 
   get writes(): readonly CandidatePodWrite[] {
-    return [...this.#seen.values()].flatMap((seen) => {
-      const role = seen.role ?? this.#roleAtStartOfLog(seen);
-      return role === null ? [] : { ...seen, role };
+    return [...this.#groups.values()].flatMap((group) => {
+      const role = group.role ?? this.#roleAtStartOfLog(group);
+      return role === null ? [] : { ...group, role };
     });
   }
 
@@ -107,23 +109,20 @@ export class PodWriteCollector {
     const role = this.showsHolders ? this.#roleOf(pod, request, roleOf()) : null;
     const write = { pod: pod.name, role, apiGroup, resource, place, outcome: outcomeOf(request) } as const;
     const key = JSON.stringify(write);
-    const { firstMs = request.arrivedMs } = this.#seen.get(key) ?? {};
-    setInLruMap(this.#seen, key, { ...write, firstMs, lastMs: request.arrivedMs }, keptMax);
+    const { firstMs = request.arrivedMs } = this.#groups.get(key) ?? {};
+    setInLruMap(this.#groups, key, { ...write, firstMs, lastMs: request.arrivedMs }, keptMax);
   }
 
   /**
    * The pod's role at the time of a write. A write just before the pod acquired the lock counts as a standby's, whereas `PodElectionRole`
    * allows a tolerance: a pod may write at its start, and win the lock only a moment later.
    */
-  #roleOf(
-    pod: PodBoundToToken,
-    { target, arrivedMs }: PodRequest,
-    { own }: PodElectionRole,
-  ): CandidatePodWrite['role'] {
+  #roleOf(pod: PodBoundToToken, { target, arrivedMs }: PodRequest, { own }: PodElectionRole): Role {
     const renewal = this.#renewals.get(pod.id);
-    const restartMs = this.#election.restartsMs.get(pod.name) ?? Infinity;
+    if (renewal === undefined) return 'standby';
     // A container that has restarted since its last renewal is a standby again.
-    if (renewal === undefined || (renewal.atMs < restartMs && restartMs <= arrivedMs)) return 'standby';
+    const restartMs = this.#election.restartsMs.get(pod.name);
+    if (restartMs !== undefined && renewal.atMs < restartMs && restartMs <= arrivedMs) return 'standby';
     const term = own.find(({ lock, seenMs }) => lock === this.#lock && seenMs === renewal.term.seenMs);
     if (term !== undefined && arrivedMs <= term.endedMs) return 'holder';
     // A former holder's write to an object named after its own pod counts as a standby's, so that the fence still lets it remove its leader
@@ -132,20 +131,40 @@ export class PodWriteCollector {
   }
 
   /** The role of a pod that wrote before the audit log's first write to the lock. Null if that cannot be told. */
-  #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): CandidatePodWrite['role'] | null {
-    const { pod: holder, sinceMs } = this.#election;
+  #roleAtStartOfLog(group: WriteGroup): Role | null {
+    const isPresentHolder = group.pod === this.#election.pod;
     const first = this.#firstLockWrite;
-    if (first !== null) {
-      const mayHaveLedBeforeLog = first.term.writer.name === pod && first.term.fromMs === -Infinity;
-      if (!mayHaveLedBeforeLog) return 'standby';
-      // The Lease shows only when its present holder acquired it, so nothing is known about who led before that.
-      if (pod !== holder || first.atMs < sinceMs - leaseExpiryToleranceMs) return null;
-    }
-    if (pod === holder && !Number.isNaN(sinceMs)) return firstMs < sinceMs ? 'standby' : 'holder';
-    // A candidate reads the lock before it acquires it, so a write before the pod's first read is a standby's.
-    if (firstMs < (this.#firstReadsMs.get(pod) ?? -Infinity)) return 'standby';
-    if (pod === holder) return 'holder';
-    return lastMs < sinceMs ? null : 'standby';
+    if (first === null)
+      return isPresentHolder ? this.#roleOfPresentHolder(group) : this.#roleOfOtherPod(group);
+    // Only the author of that write can have led before it, and only if it did not acquire the lock with it.
+    if (first.term.writer.name !== group.pod || !mayHaveBegunEarlier(first.term)) return 'standby';
+    // The Lease shows only when its present holder acquired it, so nothing is known about an earlier term.
+    const isEarlierTerm = !isPresentHolder || this.#isBeforePresentTerm(first.atMs + leaseExpiryToleranceMs);
+    return isEarlierTerm ? null : this.#roleOfPresentHolder(group);
+  }
+
+  /** The present holder was a standby until the Lease's acquire time. Without one, only its first read of the lock can tell. */
+  #roleOfPresentHolder(group: WriteGroup): Role {
+    const { acquiredMs } = this.#election;
+    const wasStandby = acquiredMs === null ? this.#isBeforeFirstRead(group) : group.firstMs < acquiredMs;
+    return wasStandby ? 'standby' : 'holder';
+  }
+
+  /** Another pod is a standby in the present term. Before that term it may have led, so its role is then not known. */
+  #roleOfOtherPod(group: WriteGroup): Role | null {
+    if (this.#isBeforeFirstRead(group)) return 'standby';
+    return this.#isBeforePresentTerm(group.lastMs) ? null : 'standby';
+  }
+
+  /** Whether the pod wrote before it first read the lock. It was a standby then, because a candidate reads a lock before it acquires it. */
+  #isBeforeFirstRead({ pod, firstMs }: WriteGroup): boolean {
+    const readMs = this.#firstReadsMs.get(pod);
+    return readMs !== undefined && firstMs < readMs;
+  }
+
+  #isBeforePresentTerm(atMs: number): boolean {
+    const { acquiredMs } = this.#election;
+    return acquiredMs !== null && atMs < acquiredMs;
   }
 }
 

@@ -173,7 +173,9 @@ async function readElection(
     throw unfenceable(lock, `pods of \`${workload}\` hold lease/${other.lock} as well, and may share work`);
   const serviceAccount = found.spec?.serviceAccountName ?? '';
   const restartsMs = new Map(pods.map((each) => [nameOf(each), lastRestartMs(each)]));
-  return { namespace, lock: name, workload, pod, sinceMs: Date.parse(own.since), restartsMs, serviceAccount };
+  const parsedMs = Date.parse(own.since);
+  const acquiredMs = Number.isNaN(parsedMs) ? null : parsedMs;
+  return { namespace, lock: name, workload, pod, acquiredMs, restartsMs, serviceAccount };
 }
 
 /** When a container of the pod last restarted. Minus infinity if none has. */
