@@ -186,7 +186,7 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
 
 /**
  * The exception for a holder's pod that is known only by its name, and not from the token that acquired the lock.
- * SOURCE: the rule that lets another client act as such a holder is `wasAnotherPodFound` in src/core/holder/relation.ts.
+ * SOURCE: the rule that lets another client act as such a holder is `wasAnotherPodFound` in src/core/holder/writer-signs.ts.
  */
 const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
