@@ -1,19 +1,15 @@
 /** Picks from a snapshot of the cluster what `lockwarden explain` needs about one lock. Pure. */
-import { describeLock, type LockRef } from '../../core/lock.ts';
+import { describeLock, type LockRef, type RecordWithRequester, type Requester } from '../../core/lock.ts';
 import { remedyForReason } from '../../core/reasons.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { findBlockingFailure, describeFailure, worstFailureOf } from '../../webhook/replica/tasks.ts';
-import {
-  isSuspendedIn,
-  protectionWhileDown,
-  rejectsAtOnce,
-  likeliestThiefOf,
-  type Protection,
-} from '../../features/protection/protection.ts';
-import type { Lockout } from '../../features/lockouts/lockout.ts';
-import { theftMethodsFor } from '../../features/protection/thefts.ts';
+import { isSuspendedIn, likeliestThiefOf } from '../../features/protection/protection.ts';
 import { assessCluster, worstGeneralProblem } from '../../inspect/cluster/checks/assessment.ts';
-import { holderClockOf, provenBehindMs } from '../../inspect/cluster/checks/holder-clock.ts';
+import {
+  holderClockOf,
+  provenBehindMs,
+  type HolderClock,
+} from '../../inspect/cluster/checks/holder-clock.ts';
 import { ignoredLabelsIn } from '../../inspect/cluster/checks/ignored-labels.ts';
 import type { LockWithHolderProcess } from '../../inspect/cluster/reading/one-lock.ts';
 import {
@@ -26,6 +22,10 @@ import { lockRowOf, shownFindingsOf } from '../../inspect/cluster/rows/lock-rows
 import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
 import { policyFaultsOf } from './cluster-faults.ts';
 import type { ExplanationInputs } from './explanation.ts';
+import { whileDownIn, type WhileDown } from './while-down.ts';
+
+const suspendedFenceFault =
+  'during a suspension, a fence rejects only if it was printed by an earlier release, or for an installation in another namespace';
 
 export function explanationInputsIn(
   snapshot: ClusterSnapshot,
@@ -39,25 +39,16 @@ export function explanationInputsIn(
   const key = describeLock(lock);
   const row = lockRowOf(snapshot, lock);
   const target = theftTargetIn(snapshot, lock);
-  const protection = protectionIn(snapshot, lock);
   // The API server does not call the webhook for a ConfigMap or Endpoints object without a leader annotation, whatever the policies say.
   const effective = found.state?.reading.kind === 'none' ? null : store.effectiveFor(lock);
   const account = context.accounts.get(key) ?? null;
-  const record = lockRecordOf(found.state);
   const fences = context.fences && (context.fences.get(key) ?? []);
-  const failure = own.obstacle?.isUnprovable
-    ? findBlockingFailure(own.failures, 'proof')
-    : worstFailureOf(own.failures);
   const { causes, lockedOut } = assessCluster(snapshot, row === null ? [] : [row]);
   const lockouts = lockedOut.filter((each) => each.lock === key);
-  const lockoutAdvice = adviceFor(currentLockoutsIn(snapshot).find((each) => each.lock === key));
-  const holding =
-    record?.holder == null || clock === null
-      ? null
-      : { record, requester: account, clockBehindMs: provenBehindMs(clock) };
+  const lockoutAdvice = lockouts.length === 0 ? null : lockoutAdviceIn(snapshot, key);
   return {
     ...found,
-    ...whileDownIn(snapshot, lock, protection),
+    ...protectionInputsIn(snapshot, lock),
     lock,
     now: target.now,
     object: snapshot.locks.get(lock)?.last?.object,
@@ -71,27 +62,44 @@ export function explanationInputsIn(
     isEnforcementKnown: isEnforcementKnown(snapshot),
     installedAtMs: own.installation.installedAtMs,
     isInstalled: isInstalledIn(snapshot),
-    ...(protection === null
-      ? failure && { failure: `a replica ${describeFailure(failure)}` }
-      : { protection }),
     ...(effective && { thief: likeliestThiefOf(target, effective.settings) }),
     cause: worstGeneralProblem(causes),
     ifHolderDies: snapshot.context.forecastOf(snapshot, lock),
-    ...(lockoutAdvice !== null && lockouts.length > 0 && { lockoutAdvice }),
+    ...(lockoutAdvice !== null && { lockoutAdvice }),
     fences,
     faults: [
       ...lockouts.map(({ message }) => `it has no leader: ${message}`),
-      ...policyFaultsOf(store, lock, holding),
-      ...(fences?.length && isSuspendedIn(own.installation, lock.namespace)
-        ? [
-            'during a suspension, a fence rejects only if it was printed by an earlier release, or for an installation in another namespace',
-          ]
-        : []),
+      ...policyFaultsOf(store, lock, presentHolderOf(found, account, clock)),
+      ...(fences?.length && isSuspendedIn(own.installation, lock.namespace) ? [suspendedFenceFault] : []),
       ...ignoredLabelsIn(snapshot, lock.namespace).map(({ message }) => message),
       ...readFaults,
     ],
     limits: unreadDataOf(snapshot),
   };
+}
+
+/** How well the lock is protected, now and while lockwarden is down. If the first is not known, a replica's failure may say why. */
+function protectionInputsIn(
+  snapshot: ClusterSnapshot,
+  lock: LockRef,
+): WhileDown & Pick<ExplanationInputs, 'protection' | 'failure'> {
+  const protection = protectionIn(snapshot, lock);
+  const whileDown = whileDownIn(snapshot, lock, protection);
+  if (protection !== null) return { ...whileDown, protection };
+  const { obstacle, failures } = snapshot.own;
+  const failure = obstacle?.isUnprovable ? findBlockingFailure(failures, 'proof') : worstFailureOf(failures);
+  return { ...whileDown, ...(failure && { failure: `a replica ${describeFailure(failure)}` }) };
+}
+
+/** What is needed to check whether the policies would reject the present holder. Null if the lock is free. */
+function presentHolderOf(
+  { state }: LockWithHolderProcess,
+  requester: Requester | null,
+  clock: HolderClock | null,
+): RecordWithRequester | null {
+  const record = lockRecordOf(state);
+  if (record?.holder == null || clock === null) return null;
+  return { record, requester, clockBehindMs: provenBehindMs(clock) };
 }
 
 /** Whether lockwarden is installed and turned on. Null if an unread webhook configuration leaves that open. */
@@ -102,33 +110,9 @@ function isInstalledIn({ own: { obstacle }, objects }: ClusterSnapshot): boolean
 }
 
 /** Says what to correct to end a lockout. Null if there is none, or if it only takes a release. */
-function adviceFor(lockout: Lockout | undefined): string | null {
+function lockoutAdviceIn(snapshot: ClusterSnapshot, lock: string): string | null {
+  const lockout = currentLockoutsIn(snapshot).find((each) => each.lock === lock);
   if (lockout === undefined) return null;
   const general = 'Correct the policy that rejects its candidate, or that candidate.';
   return remedyForReason(lockout.reason) ?? (lockout.isReleasable === false ? general : null);
-}
-
-/** Works out what protects the lock while lockwarden is down. */
-function whileDownIn(
-  snapshot: ClusterSnapshot,
-  lock: LockRef,
-  protection: Protection | null,
-): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown' | 'rejectsAtOnce' | 'checksReleases'> {
-  const { own, context } = snapshot;
-  const target = theftTargetIn(snapshot, lock);
-  if (target.memory.stored?.state.reading.kind === 'none' || context.policies.store.excludesKind(lock))
-    return { whileDown: 'Nothing', gapWhileDown: protection?.gaps[0] ?? null };
-  const isUnread = ['Denied', 'ReadFailed', 'CopyBehind'].some((kind) => kind === own.doubt?.kind);
-  if (isUnread || own.state === 'Elsewhere') return { whileDown: 'Unknown' };
-  const settings = context.policies.store.effectiveFor(lock)?.settings ?? null;
-  const { by, gap, checksReleases = false } = protectionWhileDown(own.installation, target, settings);
-  if (by !== 'Closed' && context.durationless.has(describeLock(lock)))
-    return {
-      whileDown: 'Nothing',
-      gapWhileDown: { cause: 'Untimed', ways: theftMethodsFor(lock), subjects: [] },
-    };
-  const dependsOnStandIn = lock.kind === 'Lease' && gap?.cause === 'NoStandIn';
-  if (dependsOnStandIn && own.standIn === 'Unknown') return { whileDown: 'Unknown' };
-  const atOnce = rejectsAtOnce(own.installation, target, settings);
-  return { whileDown: by, gapWhileDown: gap, checksReleases, rejectsAtOnce: atOnce };
 }
