@@ -119,12 +119,16 @@ interface KubeClientOptions {
 }
 
 /** Creates a client for the current cluster and user of `config`. It keeps its connections alive, and retries after a 429. */
-export function createKubeClient(config: KubeConnectionConfig, options: KubeClientOptions = {}): KubeClient {
-  return withThrottleRetry(createTransport(config, options), {
+export function createKubeClient(
+  config: KubeConnectionConfig,
+  options: KubeClientOptions = {},
+): KubeClient & Disposable {
+  const client = withThrottleRetry(createTransport(config, options), {
     clock: { monotonicMs: () => monotonicMs(performance.now()) },
     // Unlike `timerSleep`, this keeps the event loop alive, so that a command does not exit while it waits to retry.
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
   });
+  return Object.assign(client, { [Symbol.dispose]: () => client.close() });
 }
 
 /** Wraps a client so that it retries after a 429, as `Retry-After` says and as far as the request's timeout allows. */

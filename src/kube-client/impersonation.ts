@@ -18,13 +18,9 @@ export async function withImpersonation<T>(
   impersonate: Impersonation,
   use: (client: KubeClient) => Promise<T>,
 ): Promise<T> {
-  const client = createKubeClient(config, { impersonate });
-  try {
-    await requireUser(client, impersonate.user);
-    return await use(client);
-  } finally {
-    client.close();
-  }
+  using client = createKubeClient(config, { impersonate });
+  await requireUser(client, impersonate.user);
+  return await use(client);
 }
 
 async function requireUser(client: KubeClient, user: string): Promise<void> {

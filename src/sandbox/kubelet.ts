@@ -11,9 +11,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { textAt } from '../core/locks/json.ts';
 import { loopbackAddress } from './free-port.ts';
 
-interface Kubelet {
+interface Kubelet extends Disposable {
   readonly port: number;
-  close(): void;
 }
 
 /** A file of JSON lines, and the byte offset at which this pod's lines begin. */
@@ -44,7 +43,8 @@ export async function startKubelet(folder: string, podLog: () => PodLogFile): Pr
     }
   });
   await once(server.listen(0, loopbackAddress), 'listening');
-  return { port: (server.address() as AddressInfo).port, close: () => server.close().closeAllConnections() };
+  const { port } = server.address() as AddressInfo;
+  return { port, [Symbol.dispose]: () => server.close().closeAllConnections() };
 }
 
 /**

@@ -32,17 +32,13 @@ export async function runNamespaceController(
     pod: null,
     expirationSeconds: credentialValiditySeconds,
   });
-  const client = createKubeClient(kubeConfigWithToken(loadKubeconfig({ file: kubeconfig }), token));
-  try {
-    while (!signal.aborted) {
-      await removeDeleted(client).catch((error: unknown) => {
-        // The next poll tries again.
-        if (!(error instanceof KubeError)) throw error;
-      });
-      await sleep(pollMs);
-    }
-  } finally {
-    client.close();
+  using client = createKubeClient(kubeConfigWithToken(loadKubeconfig({ file: kubeconfig }), token));
+  while (!signal.aborted) {
+    await removeDeleted(client).catch((error: unknown) => {
+      // The next poll tries again.
+      if (!(error instanceof KubeError)) throw error;
+    });
+    await sleep(pollMs);
   }
 }
 

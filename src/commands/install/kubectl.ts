@@ -1,5 +1,5 @@
 /** Renders and applies manifests with the user's kubectl, so that a later `kubectl apply` of their own agrees with the result. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
@@ -73,14 +73,10 @@ export function kubectl(
 ): readonly string[] {
   if (items.length === 0) return [];
   // A login plugin may ask for a code, but kubectl gives it no standard input if it reads the objects from there.
-  const folder = mkdtempSync(join(tmpdir(), 'lockwarden-'));
-  try {
-    const file = join(folder, 'objects.json');
-    writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-    const all = [...args, ...clusterArguments(cluster), `--filename=${file}`];
-    const { stderr } = runTool('kubectl', all, process.stdin.isTTY || process.stderr.isTTY);
-    return stderr.split('\n').filter((line) => line !== '');
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockwarden-'));
+  const file = join(folder.path, 'objects.json');
+  writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  const all = [...args, ...clusterArguments(cluster), `--filename=${file}`];
+  const { stderr } = runTool('kubectl', all, process.stdin.isTTY || process.stderr.isTTY);
+  return stderr.split('\n').filter((line) => line !== '');
 }

@@ -1,5 +1,5 @@
 /** Writes the kustomization that combines the shipped manifests with a user's choices. */
-import { mkdtemp, realpath, rm, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, realpath, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import type { Deployment } from '../../kube-client/objects.ts';
@@ -29,29 +29,26 @@ export async function withKustomization(
   build: (folder: string) => Promise<string> | string,
 ): Promise<string> {
   const manifests = await realpath(packageFilePath('manifests'));
-  const folder = await realpath(await mkdtemp(join(tmpdir(), 'lockwarden-')));
-  try {
-    // kustomize takes no absolute paths.
-    const path = (part: string): string => relative(folder, join(manifests, part));
-    const patchOf = (kind: string, patch: unknown): object => ({
-      target: { kind },
-      patch: JSON.stringify(patch),
-    });
-    const kustomization = {
-      apiVersion: 'kustomize.config.k8s.io/v1beta1',
-      kind: 'Kustomization',
-      sortOptions: { order: 'fifo' },
-      resources: [path('base')],
-      components: components.map((each) => path(`components/${each}`)),
-      patches: [
-        ...patches.map(({ kind, ...operation }) => patchOf(kind, [operation])),
-        ...(deployment === undefined ? [] : [patchOf('Deployment', deployment)]),
-      ],
-      ...(namespace !== undefined && { namespace, transformers: [path('transformers/certificate-names')] }),
-    };
-    await writeFile(join(folder, 'kustomization.yaml'), JSON.stringify(kustomization));
-    return await build(folder);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  await using temporary = await mkdtempDisposable(join(tmpdir(), 'lockwarden-'));
+  const folder = await realpath(temporary.path);
+  // kustomize takes no absolute paths.
+  const path = (part: string): string => relative(folder, join(manifests, part));
+  const patchOf = (kind: string, patch: unknown): object => ({
+    target: { kind },
+    patch: JSON.stringify(patch),
+  });
+  const kustomization = {
+    apiVersion: 'kustomize.config.k8s.io/v1beta1',
+    kind: 'Kustomization',
+    sortOptions: { order: 'fifo' },
+    resources: [path('base')],
+    components: components.map((each) => path(`components/${each}`)),
+    patches: [
+      ...patches.map(({ kind, ...operation }) => patchOf(kind, [operation])),
+      ...(deployment === undefined ? [] : [patchOf('Deployment', deployment)]),
+    ],
+    ...(namespace !== undefined && { namespace, transformers: [path('transformers/certificate-names')] }),
+  };
+  await writeFile(join(folder, 'kustomization.yaml'), JSON.stringify(kustomization));
+  return await build(folder);
 }

@@ -1,5 +1,5 @@
 /** Reads what this copy of lockwarden ships for an installation. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LockwardenError } from '../../runtime/errors.ts';
@@ -29,13 +29,9 @@ export function shippedImage(): ShippedImage {
 export function shippedProgram(): Program {
   const bundler = packageFilePath('tools/package/replica.ts');
   if (!existsSync(bundler)) return programIn(packageFilePath('dist'));
-  const folder = mkdtempSync(join(tmpdir(), 'lockwarden-'));
-  try {
-    runTool(process.execPath, [bundler, folder]);
-    return programIn(folder);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockwarden-'));
+  runTool(process.execPath, [bundler, folder.path]);
+  return programIn(folder.path);
 }
 
 function programIn(folder: string): Program {

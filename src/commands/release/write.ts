@@ -59,14 +59,12 @@ export async function writeReleasedLock(
   if (!force) return writeWith(scope.client);
   // The API server adds `system:authenticated` by itself, and few users may impersonate it.
   const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), releasersGroup];
-  const releaser = createKubeClient(config, { impersonate: { user: user.name, groups } });
+  using releaser = createKubeClient(config, { impersonate: { user: user.name, groups } });
   try {
     return await writeWith(releaser);
   } catch (error) {
     if (!(error instanceof KubeError) || error.missing?.verb !== 'impersonate') throw error;
     return await writeWith(scope.client);
-  } finally {
-    releaser.close();
   }
 }
 

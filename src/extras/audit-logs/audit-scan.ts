@@ -54,19 +54,15 @@ class Disorder {
 }
 
 async function scan({ path, size }: SizedFile, block: Buffer, times: Disorder): Promise<boolean> {
-  const handle = await open(path);
-  try {
-    for (let position = 0; position < size;) {
-      const { bytesRead } = await handle.read(block, 0, Math.min(blockBytes, size - position), position);
-      const bytes = block.subarray(0, bytesRead);
-      const end = position + bytesRead === size ? bytesRead : bytes.lastIndexOf(lineFeed) + 1;
-      if (end === 0 || !scanLines(bytes.subarray(0, end), times)) return false;
-      position += end;
-    }
-    return true;
-  } finally {
-    await handle.close();
+  await using handle = await open(path);
+  for (let position = 0; position < size;) {
+    const { bytesRead } = await handle.read(block, 0, Math.min(blockBytes, size - position), position);
+    const bytes = block.subarray(0, bytesRead);
+    const end = position + bytesRead === size ? bytesRead : bytes.lastIndexOf(lineFeed) + 1;
+    if (end === 0 || !scanLines(bytes.subarray(0, end), times)) return false;
+    position += end;
   }
+  return true;
 }
 
 const lineFeed = 0x0a;

@@ -29,27 +29,23 @@ export async function* sortLines(
   batches: AsyncIterable<readonly string[]>,
   runLength = runLengthDefault,
 ): AsyncGenerator<readonly string[], void, void> {
-  const file = new RunFile(runLength / blocksPerRun);
+  await using file = new RunFile(runLength / blocksPerRun);
   let lines = [] as string[];
   let length = 0;
-  try {
-    for await (const batch of batches) {
-      for (const line of batch) {
-        lines.push(line);
-        length += line.length;
-      }
-      if (length < runLength) continue;
-      await file.write(lines.sort());
-      lines = [];
-      length = 0;
+  for await (const batch of batches) {
+    for (const line of batch) {
+      lines.push(line);
+      length += line.length;
     }
-    if (file.runs.length === 0) yield lines.sort();
-    else {
-      await file.write(lines.splice(0).sort());
-      yield* merge(file);
-    }
-  } finally {
-    await file.close();
+    if (length < runLength) continue;
+    await file.write(lines.sort());
+    lines = [];
+    length = 0;
+  }
+  if (file.runs.length === 0) yield lines.sort();
+  else {
+    await file.write(lines.splice(0).sort());
+    yield* merge(file);
   }
 }
 
@@ -152,7 +148,7 @@ class RunFile {
     }
   }
 
-  async close(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.#handle?.close();
   }
 

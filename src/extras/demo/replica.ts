@@ -50,22 +50,18 @@ const pollMs = 500;
 export async function runDemoReplica(options: ReplicaOptions): Promise<void> {
   const { plane, admin, demoLog, signal } = options;
   const log = { file: demoLog.file, start: 0 };
-  const kubelet = await startKubelet(dirname(plane.kubeconfig), () => log);
-  try {
-    await createNode(admin, kubelet.port);
-    let count = 0;
-    while (!signal.aborted) {
-      const pod = await createPod(admin, `${deploymentName}-${count}`);
-      if (pod === null) {
-        await sleep(pollMs);
-        continue;
-      }
-      count += 1;
-      log.start = statSync(log.file).size;
-      await runReplica(pod, options);
+  using kubelet = await startKubelet(dirname(plane.kubeconfig), () => log);
+  await createNode(admin, kubelet.port);
+  let count = 0;
+  while (!signal.aborted) {
+    const pod = await createPod(admin, `${deploymentName}-${count}`);
+    if (pod === null) {
+      await sleep(pollMs);
+      continue;
     }
-  } finally {
-    kubelet.close();
+    count += 1;
+    log.start = statSync(log.file).size;
+    await runReplica(pod, options);
   }
 }
 

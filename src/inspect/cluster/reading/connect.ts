@@ -22,10 +22,6 @@ export async function withKubeClient<T>(
   config: KubeConfig,
   use: (client: KubeClient) => Promise<T>,
 ): Promise<T> {
-  const client = createKubeClient(config);
-  try {
-    return await use(client);
-  } finally {
-    client.close();
-  }
+  using client = createKubeClient(config);
+  return await use(client);
 }
