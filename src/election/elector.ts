@@ -415,7 +415,7 @@ export class Elector {
 
   /** Calls a dependency such as the metrics or the Event recorder. Its errors are reported, but do not end leadership. */
   #callSafely(call: () => unknown): void {
-    void new Promise((resolve) => resolve(call())).catch((error: unknown) => this.#reportError(error));
+    void Promise.try(call).catch((error: unknown) => this.#reportError(error));
   }
 
   #reportError(error: unknown): void {

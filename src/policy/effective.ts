@@ -424,11 +424,9 @@ const texts = new WeakMap<object, string>();
  * expression count as equal.
  */
 function textOf(value: object): string {
-  const text =
-    texts.get(value) ??
-    JSON.stringify(value, (key, child: unknown) => (key === 'name' || key === 'policy' ? undefined : child));
-  texts.set(value, text);
-  return text;
+  return texts.getOrInsertComputed(value, () =>
+    JSON.stringify(value, (key, child: unknown) => (key === 'name' || key === 'policy' ? undefined : child)),
+  );
 }
 
 /** Whether the policy has lockwarden release the lock of a dead holder. */

@@ -128,7 +128,7 @@ function* aboutLeaf({ entries, nowMs }: CertsFacts, { leaf }: CaSecretState): Ge
   const problems = new Map<string, string[]>();
   for (const { name, bundle, host } of grouped(entries ?? [])) {
     const why = leafProblem(leaf, bundle, { hosts: [host], nowMs });
-    if (why !== null) problems.set(why, [...(problems.get(why) ?? []), name]);
+    if (why !== null) problems.getOrInsert(why, []).push(name);
   }
   if (leaf.certificate.isExpiredAt(nowMs) && problems.size === 0) {
     problems.set(`the certificate expired at ${formatRfc3339Seconds(leaf.certificate.notAfterMs)}`, []);

@@ -79,10 +79,9 @@ export class PodRequestReader {
     const writers = [request.user, request.pod?.id ?? ''];
     const locks = new Set(writers.flatMap((writer) => [...(this.#locks.get(writer)?.keys() ?? [])]));
     const terms = [...locks].flatMap((lock) =>
-      this.#history.termsOf(lock).flatMap((term) => {
-        if (!this.#podTerms.has(term)) this.#podTerms.set(term, podTermOf(lock, term));
-        return this.#podTerms.get(term) ?? [];
-      }),
+      this.#history
+        .termsOf(lock)
+        .flatMap((term) => this.#podTerms.getOrInsertComputed(term, () => podTermOf(lock, term)) ?? []),
     );
     return electionRoleAt(request, terms, this.#fencedMs.get(fenceKeyOf(request)) ?? -Infinity);
   }

@@ -133,11 +133,8 @@ function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages
     if (namespace === ownNamespace) continue;
     const { coverage, key } = coverageIn(namespace);
     if (coverage === null) unguarded.add(namespace);
-    else if (key !== otherKey || isExcludedNamespace(namespace)) {
-      const same = classes.get(key) ?? { coverage, namespaces: [] };
-      same.namespaces.push(namespace);
-      classes.set(key, same);
-    }
+    else if (key !== otherKey || isExcludedNamespace(namespace))
+      classes.getOrInsert(key, { coverage, namespaces: [] }).namespaces.push(namespace);
   }
   return {
     // If unlisted namespaces are not covered anyway, only lockwarden's own and those excluded by default stay listed.

@@ -44,10 +44,9 @@ const programs = new Map<string, (variables: JsonObject) => unknown>();
 
 /** Evaluates a CEL expression. Throws if the evaluation fails, which must never happen for lockwarden's expressions. */
 export function evaluateCel(expression: string, variables: JsonObject): unknown {
-  const program =
-    programs.get(expression) ??
-    celEnvironment.parse(expression.replace(suspensionCheckPattern, 'isSuspended'));
-  programs.set(expression, program);
+  const program = programs.getOrInsertComputed(expression, () =>
+    celEnvironment.parse(expression.replace(suspensionCheckPattern, 'isSuspended')),
+  );
   return program({ isSuspended: false, ...variables });
 }
 

@@ -107,9 +107,8 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   /** Calls `listener` after each change of the lock's memory, until the returned function is called. */
   follow(lock: LockRef, listener: () => void): () => void {
     const key = describeLock(lock);
-    const listeners = this.#followers.get(key) ?? new Set();
+    const listeners = this.#followers.getOrInsert(key, new Set());
     listeners.add(listener);
-    this.#followers.set(key, listeners);
     return () => {
       const wasFollowing = listeners.delete(listener);
       if (wasFollowing && listeners.size === 0) this.#followers.delete(key);

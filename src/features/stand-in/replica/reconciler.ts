@@ -332,19 +332,17 @@ export class StandInReconciler implements LeaderTask {
   #reconcilerOf(object: AdmissionObject): ObjectReconciler<AdmissionObject> {
     const key = kindSlashNameOf(object);
     const { client, clock } = this.#options;
-    const known = this.#reconcilers.get(key);
-    if (known !== undefined) return known;
-    const place = admissionObjectPlaceOf(object);
-    const reconciler = new ObjectReconciler<AdmissionObject>({ client, clock, place, drift: specDrift });
-    this.#reconcilers.set(key, reconciler);
-    return reconciler;
+    return this.#reconcilers.getOrInsertComputed(
+      key,
+      () => new ObjectReconciler({ client, clock, place: admissionObjectPlaceOf(object), drift: specDrift }),
+    );
   }
 
   /** Watches these objects, and no others. */
   async #watch(objects: readonly AdmissionObject[]): Promise<void> {
     const wanted = new Map(objects.map((each) => [kindSlashNameOf(each), each]));
     for (const [key, object] of wanted)
-      if (!this.#watches.has(key)) this.#watches.set(key, this.#startWatch(object));
+      this.#watches.getOrInsertComputed(key, () => this.#startWatch(object));
     const unwanted = [...this.#watches].filter(([key]) => !wanted.has(key));
     for (const [key] of unwanted) this.#watches.delete(key);
     await Promise.all(unwanted.map(([, watch]) => watch.stop()));

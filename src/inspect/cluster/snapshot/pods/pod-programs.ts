@@ -51,10 +51,9 @@ export class PodsByWorkloadName {
 
   put(pod: IndexedPod): void {
     const { program } = pod;
-    const known = this.#pods.get(program);
-    this.#pods.set(program, (known ?? new Map<string, IndexedPod>()).set(keyOf(pod), pod));
-    for (const word of known === undefined ? distinctiveWords(program) : [])
-      this.#byWord.set(word, (this.#byWord.get(word) ?? new Set<string>()).add(program));
+    if (!this.#pods.has(program))
+      for (const word of distinctiveWords(program)) this.#byWord.getOrInsert(word, new Set()).add(program);
+    this.#pods.getOrInsertComputed(program, () => new Map()).set(keyOf(pod), pod);
   }
 
   remove(pod: IndexedPod): void {

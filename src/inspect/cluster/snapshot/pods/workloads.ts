@@ -26,8 +26,7 @@ export class WorkloadPodStore {
     }
     const createdMs = Date.parse(object.metadata?.creationTimestamp ?? '');
     const replica = { ...listed, namespace, name, revision: revisionOf(object), createdMs };
-    const pods = this.#byNamespace.get(namespace) ?? new Map<string, WorkloadPod>();
-    this.#byNamespace.set(namespace, pods.set(name, replica));
+    this.#byNamespace.getOrInsertComputed(namespace, () => new Map()).set(name, replica);
   }
 
   remove({ namespace, name }: NamedPod): void {
