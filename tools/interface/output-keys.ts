@@ -38,10 +38,12 @@ const pages = 'extras/read-api/replica/pages.ts';
 
 /** Lines such as `locks: .locks[].holder`, sorted. @throws if the source prints JSON in a place that `printers` does not name */
 export function outputKeys({ program, checker }: Source): readonly string[] {
-  const lines = [...printedValues(program), ...readApiValues(program)].flatMap(([path, node]) => [
-    ...(path.endsWith(' ') ? [] : [path]),
-    ...keysOf(checker, checker.getTypeAtLocation(node), path),
-  ]);
+  const lines = [...printedValues(program), ...readApiValues(program), timelineIncidents(program)].flatMap(
+    ([path, node]) => [
+      ...(path.endsWith(' ') ? [] : [path]),
+      ...keysOf(checker, checker.getTypeAtLocation(node), path),
+    ],
+  );
   return [...new Set(lines)].sort();
 }
 
@@ -64,10 +66,22 @@ function printsJson(call: ts.CallExpression): boolean {
   const callee = call.expression.getText();
   if (callee === 'formatData' || callee === 'formatStreamItem')
     return call.arguments[1]?.getText() !== "'yaml'";
-  if (callee !== 'JSON.stringify' || !/^(?:commands|features\/read-api)\//.test(fileOf(call))) return false;
+  if (callee !== 'JSON.stringify' || !/^(?:commands|extras\/(?:read-api|preflight))\//.test(fileOf(call)))
+    return false;
   const { parent } = call;
   if (ts.isTemplateSpan(parent)) return parent.literal.text === '\n';
   return ts.isCallExpression(parent) && parent.expression.getText().endsWith('stdout.write');
+}
+
+/** A timeline has the whole incidents of the diagnosis, of which its own type knows only a part. */
+function timelineIncidents(program: Program): Value {
+  const returned = ownFiles(program)
+    .filter((file) => fileOf(file) === 'extras/diagnosis/command/timeline-losses.ts')
+    .flatMap(descendants)
+    .find(ts.isReturnStatement)?.expression;
+  if (returned === undefined)
+    throw new Error('no incidents are returned: correct tools/interface/output-keys.ts');
+  return ['review timeline: .incidents', returned];
 }
 
 /** The handler sends every answer as an `object`, so these are taken from where they are built. */

@@ -2,12 +2,12 @@
 import {
   Command,
   InvalidArgumentError,
+  Option,
   type AddHelpTextContext,
   type AddHelpTextPosition,
   type ErrorOptions,
   type Help,
   type ParseOptionsResult,
-  Option,
 } from 'commander';
 import { lockArgumentForms } from '../../core/names/kind-names.ts';
 import { mayMeanOpposite } from '../../text/input/nearest.ts';

@@ -2,7 +2,7 @@
 import { Option, type Command } from 'commander';
 import { defaultLimit } from './limit.ts';
 import { enforcementActions } from '../../core/reasons.ts';
-import { failOnFlag, lockArgumentHelp, type CliCommand, allNamespacesFlag } from '../cli/command.ts';
+import { failOnFlag, lockArgumentHelp, allNamespacesFlag, type CliCommand } from '../cli/command.ts';
 
 export function addReviewCommands(program: CliCommand): void {
   const review = withSources(program.command('review'))

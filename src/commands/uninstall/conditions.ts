@@ -6,7 +6,7 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { patch } from '../../kube-client/requests.ts';
-import { type LockPolicyObject, type PolicyStatus, uninstalledReason } from '../../policy/api.ts';
+import { uninstalledReason, type LockPolicyObject, type PolicyStatus } from '../../policy/api.ts';
 import { policyKinds } from '../cli/crds.ts';
 
 /** A policy or a fence whose conditions are those that a replica has written. */

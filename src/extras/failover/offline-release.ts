@@ -4,7 +4,7 @@ import { proveProcessEnded, holderTermOf } from '../../core/holder/process.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { noHolderEvidence, planRelease } from './plan.ts';
 import { leaseReleasePatch } from './release.ts';
-import { type RenewalRhythm, nextRhythm, watchedRenewalOf } from './rhythm.ts';
+import { nextRhythm, watchedRenewalOf, type RenewalRhythm } from './rhythm.ts';
 import { podStatusAfterCrash } from '../../commands/test/offline/crashed-pod.ts';
 import type { Crash, EarlyReleaseModel, ScheduledEarlyRelease } from '../../commands/test/seams.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';

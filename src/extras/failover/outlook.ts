@@ -11,7 +11,7 @@ import {
 } from '../../core/holder/process.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { slowRhythmMessage, type FenceCheckResult, dualLockMessage } from './plan.ts';
+import { slowRhythmMessage, dualLockMessage, type FenceCheckResult } from './plan.ts';
 import { leastSilenceMs } from './rhythm.ts';
 import type { FailoverForecast } from '../../policy/dead-holder.ts';
 

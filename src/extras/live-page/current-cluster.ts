@@ -15,8 +15,8 @@ import {
   completeSnapshot,
   readLockContext,
   withPodFailure,
-  type LoadedSnapshot,
   readFindings,
+  type LoadedSnapshot,
 } from '../../inspect/cluster/reading/read-cluster.ts';
 import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { WatchedCluster } from '../../inspect/cluster/reading/watched-cluster.ts';

@@ -1,4 +1,4 @@
-import { type CliCommand, allNamespacesFlag } from '../../commands/cli/command.ts';
+import { allNamespacesFlag, type CliCommand } from '../../commands/cli/command.ts';
 
 const uiHelp = `
 Examples:

@@ -15,7 +15,7 @@ import { heartbeatLocation, readIfPermitted } from '../cluster/reading/installat
 import { listReplicaPods, type ReadScope } from '../cluster/reading/read.ts';
 import { coverageOfCluster, presentOutageOf } from './coverage.ts';
 import { readLogPeriods, replicaPodOf } from './pod-logs.ts';
-import { type LossWithFacts, parseLossWithFacts } from '../../symptoms/loss-record.ts';
+import { parseLossWithFacts, type LossWithFacts } from '../../symptoms/loss-record.ts';
 
 type Summary = stored.ActivitySummary;
 

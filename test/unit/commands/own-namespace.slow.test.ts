@@ -62,7 +62,7 @@ describe('a command', () => {
     'explain lease/a',
     'release lease/a --reason test',
     'review --cluster',
-    'review show UID --live',
+    'review show UID --live --token-file token',
   ])('`%s` finds the installation', async (line) => expect(await namespaceOf(line)).toBe('platform'));
 
   it.each([

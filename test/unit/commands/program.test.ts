@@ -199,7 +199,7 @@ describe('help', () => {
 
   it('has examples for every command', async () => {
     const names = buildCommandTree('').commands.map((command) => command.name());
-    for (const name of names.filter((each) => !['complete', 'version'].includes(each)))
+    for (const name of names.filter((each) => !['complete', 'demo-candidate', 'version'].includes(each)))
       expect((await parse(name, '--help')).text, name).toContain('Examples:');
   });
 

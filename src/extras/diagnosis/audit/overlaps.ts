@@ -12,10 +12,10 @@ import { wasLockRenamed, type HolderSuccession } from '../evidence/renamed.ts';
 import { usualDeadlineMs } from '../evidence/timing.ts';
 import { PossibleLocks } from './possible-locks.ts';
 import {
+  mayBeLeaderWork,
   type PodRequest,
   type PodTerm,
   type PodElectionRole,
-  mayBeLeaderWork,
 } from '../../audit-logs/role.ts';
 import type { LockLoss } from '../../../symptoms/loss.ts';
 

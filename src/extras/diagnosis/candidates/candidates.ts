@@ -13,7 +13,7 @@ import { withLocksCompleted } from '../evidence/lock-names.ts';
 import { mergeLosses } from '../evidence/merge.ts';
 import { defaultGraceMs } from '../evidence/pod-facts.ts';
 import type { DiagnosisFact, LockLoss } from '../../../symptoms/loss.ts';
-import { type ListedPod, guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
+import { guessWorkloadKey, type ListedPod } from '../../../kube-client/pod-workloads.ts';
 
 /** Whether a candidate that is not gone has waited for the lock, or failed to get it, after `sinceMs`. */
 export function isLockWanted(candidates: readonly CandidatePod[], sinceMs: number): boolean {

@@ -6,7 +6,7 @@
 import { hasWorkloadMoved } from '../evidence/workloads.ts';
 import type { DiagnosisFactOfKind as Fact } from '../evidence/evidence.ts';
 import type { FactIndex } from '../evidence/fact-index.ts';
-import { type LockLoss, noKnownCandidate } from '../../../symptoms/loss.ts';
+import { noKnownCandidate, type LockLoss } from '../../../symptoms/loss.ts';
 import { guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
 
 /** LIMIT: nobody leaves a broken rollout alone for a day. After that, a program that ignores its old lock is taken not to need it. */

@@ -7,7 +7,7 @@
 import { isIdentityOfOnePod } from '../../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../../core/time/stamps.ts';
-import { type ObservedStoredLock } from '../../../core/memory/stored.ts';
+import type { ObservedStoredLock } from '../../../core/memory/stored.ts';
 import { stampResolutionMs } from '../../../core/time/time.ts';
 import { ApiServerAvailability } from '../evidence/availability.ts';
 import { lossFromChange } from '../evidence/term-losses.ts';

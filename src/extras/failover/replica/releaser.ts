@@ -11,7 +11,7 @@ import type { DeadHolderSettings } from '../../../policy/policy.ts';
 import type { HolderFenceChecker } from '../fences.ts';
 import type { CoveredLock, Investigation } from './investigation.ts';
 import type { ReleaseBlockers, ReleaseBlockersOptions } from '../blockers.ts';
-import { type EarlyReleaseReason, type ReleaseStep, dualLockMessage } from '../plan.ts';
+import { dualLockMessage, type EarlyReleaseReason, type ReleaseStep } from '../plan.ts';
 import { releaseLease } from '../release.ts';
 import { wasWronglyDeclaredDead } from './self-check.ts';
 import { releaseStopName } from '../stop.ts';

@@ -7,10 +7,10 @@ import { containsPodName } from '../../../core/holder/pod-names.ts';
 import { podNamePattern } from '../pods.ts';
 import type { CandidatePodWrite } from './suggested-resources.ts';
 import {
+  mayBeLeaderWork,
   type PodRequest,
   type PodTerm,
   type PodElectionRole,
-  mayBeLeaderWork,
 } from '../../audit-logs/role.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { leaseExpiryToleranceMs, mayHaveBegunEarlier } from '../../../history/term.ts';

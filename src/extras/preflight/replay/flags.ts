@@ -3,8 +3,8 @@ import { enforcementActions } from '../../../core/reasons.ts';
 import {
   collectRepeatedFlag,
   failOnFlag,
-  type CliCommand,
   allNamespacesFlag,
+  type CliCommand,
 } from '../../../commands/cli/command.ts';
 
 const replayHelp = `

@@ -25,10 +25,10 @@ import {
   firstReadFailure,
   noFindingEvidence,
   withHealth,
+  noForecasts,
   type LockContext,
   type ClusterSnapshot,
   type InvalidFence,
-  noForecasts,
   type HolderDetails,
   type FindingEvidence,
 } from '../snapshot/snapshot.ts';

@@ -15,8 +15,8 @@ import {
   completeSnapshot,
   readLockContext,
   withPodFailure,
-  type LoadedSnapshot,
   readFindings,
+  type LoadedSnapshot,
 } from './read-cluster.ts';
 import type { ReadScope } from './read.ts';
 import { ClusterReader } from './cluster-reader.ts';

@@ -15,7 +15,7 @@ function candidates(line: string): readonly string[] {
 describe('completion', () => {
   it('offers the commands that the help shows', () =>
     expect(candidates('').join(' ')).toBe(
-      'serve start install uninstall status suspend resume preflight replay locks diagnose ui explain release lint test render fence review certs completion version help',
+      'serve install uninstall status suspend resume locks explain release lint test render review certs fence diagnose preflight replay ui start completion version help',
     ));
 
   it.each([
@@ -31,7 +31,7 @@ describe('completion', () => {
     ['certs rotate le', ['leaf']],
     ['certs rotate leaf ', []],
     ['completion ', ['bash', 'zsh', 'fish']],
-    ['help re', ['resume', 'replay', 'release', 'render', 'review']],
+    ['help re', ['resume', 'release', 'render', 'review', 'replay']],
     ['help help', []],
     ['help -', []],
     ['help lint ', []],

@@ -20,7 +20,7 @@ async function diagnosisOf(recording: string, files: readonly string[]) {
   const pathOf = (file: string): string =>
     file === withoutTables
       ? fileOf(readFileSync(pathOf(own), 'utf8').replaceAll(/(\\"server\\":)\{[^}]*\}/g, '$1null'), file)
-      : fileURLToPath(new URL(`../../fixtures/diagnosis/${recording}/${file}`, import.meta.url));
+      : fileURLToPath(new URL(`../../../fixtures/diagnosis/${recording}/${file}`, import.meta.url));
   const log = files.filter((file) => file !== audit).map(pathOf);
   const auditLog = files.includes(audit) ? [pathOf(audit)] : [];
   const options = { log, auditLog, allNamespaces: false, lockwardenNamespace: 'lockwarden-system' };

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { diagnosed } from '../../../support/extras/diagnosis/diagnosis.ts';
 
 const linesOf = (file: string): readonly string[] =>
-  readFileSync(new URL(`../../fixtures/diagnosis/reports/${file}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../../../fixtures/diagnosis/reports/${file}`, import.meta.url), 'utf8')
     .trimEnd()
     .split('\n');
 

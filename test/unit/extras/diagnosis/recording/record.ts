@@ -106,7 +106,7 @@ function trimmed(key: string, value: unknown): unknown {
 }
 
 async function save(name: string, plane: ControlPlane, own: string, truth: Truth): Promise<void> {
-  const folder = new URL(`../../../fixtures/diagnosis/${name}/`, import.meta.url);
+  const folder = new URL(`../../../../fixtures/diagnosis/${name}/`, import.meta.url);
   const anonymous = (text: string): string =>
     text
       .replaceAll(`${hostname()}_`, 'host_')
