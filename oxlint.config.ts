@@ -102,7 +102,7 @@ export default defineConfig({
     { files: ['src/**/*.ts'], jsPlugins: ['./tools/lint-extras.ts'], rules: { 'extras/apart': 'error' } },
     {
       // test/project/style/structure.test.ts also rejects `new Date()` and `import.meta` there.
-      files: ['src/core/**/*.ts'],
+      files: ['src/{core,general}/**/*.ts'],
       rules: {
         'max-lines': ['error', { max: 400, skipBlankLines: true, skipComments: true }],
         'no-restricted-globals': [

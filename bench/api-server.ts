@@ -20,7 +20,7 @@ import '../test/support/cut-off.ts';
 import { parseArgs } from 'node:util';
 
 import { stampsMax } from '../src/core/lock.ts';
-import { objectAt, type JsonObject } from '../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../src/general/json.ts';
 import { startServe, untilInCharge, type ServeProcess } from '../test/integration/support/serve-process.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
 import { Namespace, withRecord, type Plural } from '../test/support/kube-client/cluster.ts';

@@ -8,7 +8,7 @@ import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { listAt, textAt } from '../src/core/locks/json.ts';
+import { listAt, textAt } from '../src/general/json.ts';
 import { freePorts, loopbackAddress } from '../src/sandbox/free-port.ts';
 import { noOpStandInObjects } from '../src/features/stand-in/policies.ts';
 import { Balancer } from '../test/integration/support/balancer.ts';

@@ -17,7 +17,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { parseAllDocuments } from 'yaml';
 
-import { objectAt, textAt, type JsonObject } from '../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../src/general/json.ts';
 import { ownNamespace } from '../test/integration/support/requests.ts';
 import { startServe, untilInCharge } from '../test/integration/support/serve-process.ts';
 import { createTestNamespace } from '../test/support/identities.ts';

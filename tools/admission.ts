@@ -2,7 +2,7 @@
 import { provableTheftsOf } from '../src/features/stand-in/provable-thefts.ts';
 import { standInObjects } from '../src/features/stand-in/policies.ts';
 import { standInScopeOf } from '../src/features/stand-in/scope-of-policies.ts';
-import type { JsonObject } from '../src/core/locks/json.ts';
+import type { JsonObject } from '../src/general/json.ts';
 import { webhookOptionsFor } from '../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../src/policy/store.ts';
 import { withCallKey } from '../src/webhook/registration/call-key.ts';

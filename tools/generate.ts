@@ -13,7 +13,7 @@ import { buildCrd, fenceColumns, type CustomResourceDefinition } from './schemas
 import { fileSchemaOf } from './schemas/editor.ts';
 import { rejectionRecordJsonSchema } from './schemas/record.ts';
 import { suiteJsonSchema } from '../src/commands/test/format.ts';
-import type { JsonObject } from '../src/core/locks/json.ts';
+import type { JsonObject } from '../src/general/json.ts';
 import { anchorObjects } from '../src/webhook/registration/anchors.ts';
 import { noOpStandInObjects } from '../src/features/stand-in/policies.ts';
 import { defaultAdmissionObjects } from './admission.ts';

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { execa } from 'execa';
 import { parse } from 'yaml';
 import { withKustomization, type Overlay } from '../src/commands/install/overlay.ts';
-import type { JsonObject } from '../src/core/locks/json.ts';
+import type { JsonObject } from '../src/general/json.ts';
 import { ownVersion } from '../src/runtime/version.ts';
 import { buildGoProgramIfNotCached } from './go-program.ts';
 

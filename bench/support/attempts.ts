@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/general/json.ts';
 import {
   failureOf,
   microTime,

@@ -1,5 +1,5 @@
 /** AdmissionReviews as API servers send them, with realistic sizes. */
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 
 const group = 'coordination.k8s.io';
 const leaseKind = { group, version: 'v1', kind: 'Lease' };

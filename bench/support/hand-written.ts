@@ -4,7 +4,7 @@
  */
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { any, celString } from '../../src/webhook/registration/cel.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { leaderAnnotation, withRecord, type Namespace } from '../../test/support/kube-client/cluster.ts';
 import { enforceIn } from './policy.ts';
 import { untilRejected } from './rejection.ts';

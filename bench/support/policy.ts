@@ -1,6 +1,6 @@
 /** Admission policies for one namespace. */
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 
 const group = '/apis/admissionregistration.k8s.io/v1';
 

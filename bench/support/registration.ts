@@ -1,6 +1,6 @@
 /** Registers the webhooks that are compared with lockwarden. */
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import type { Peer } from './peer.ts';
 import { ownWebhookConfigurationApiPath, webhookConfigurationsApiPath } from '../../test/support/paths.ts';
 

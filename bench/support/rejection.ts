@@ -1,6 +1,6 @@
 /** Uses dry runs to wait until a rule is in force. */
 import type { KubeRequest } from '../../src/kube-client/client.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { pollUntil } from '../../src/runtime/until.ts';
 import { failureOf, type Namespace, type Plural } from '../../test/support/kube-client/cluster.ts';
 

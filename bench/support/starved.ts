@@ -1,7 +1,7 @@
 /** A storm of thefts through a real API server, while two replicas get the processor for only half a second in three. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { Applier, kubeconfigOfServiceAccount } from '../../test/integration/support/manifests.ts';
 import { quickElection, ReplicaSet } from '../../test/integration/support/replica-set.ts';
 import { getObject } from '../../test/integration/support/requests.ts';

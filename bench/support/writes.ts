@@ -1,7 +1,7 @@
 /** Repeatable writes, in the form that real clients send them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/general/json.ts';
 import { microTime, withSpec, type Namespace, type Plural } from '../../test/support/kube-client/cluster.ts';
 
 /** Resolves to the latency in milliseconds. @throws KubeError if the write is rejected */

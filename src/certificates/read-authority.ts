@@ -3,7 +3,7 @@
  * invalid in any way, the leader reports why and creates a new CA.
  */
 import { createPrivateKey } from 'node:crypto';
-import { isObject, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
+import { isObject, parseJson, textAt, type JsonObject } from '../general/json.ts';
 import {
   retiredAuthoritiesMax,
   caSecretDataKeys,

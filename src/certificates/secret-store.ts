@@ -1,5 +1,5 @@
 /** Stores lockwarden's own CA in one Secret. Each write is a compare-and-swap, so a paused leader cannot undo its successor's writes. */
-import { asText } from '../core/locks/json.ts';
+import { asText } from '../general/json.ts';
 import { defaultRequestTimeoutMs } from '../kube-client/client.ts';
 import type { Secret } from '../kube-client/objects.ts';
 import { SingleObjectWatch, type SingleObjectWatchOptions } from '../kube-client/single-object-watch.ts';

@@ -2,7 +2,7 @@
  * Keeps this replica's TLS certificate (the *leaf*) up to date. It is chosen again whenever its source or the webhook configuration
  * changes, and as time passes. Replacing it drops no connection.
  */
-import { soleValueOf } from '../runtime/lists.ts';
+import { soleValueOf } from '../general/lists.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import { messageOf } from '../runtime/errors.ts';

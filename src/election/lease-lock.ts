@@ -9,7 +9,7 @@ import { kubeErrorFromStatus, KubeError } from '../kube-client/errors.ts';
 import { collectionPath, objectPath } from '../kube-client/paths.ts';
 import { leases } from '../kube-client/resources.ts';
 import { messageOf } from '../runtime/errors.ts';
-import { asText, jsonValueAt, isObject, type JsonObject } from '../core/locks/json.ts';
+import { asText, jsonValueAt, isObject, type JsonObject } from '../general/json.ts';
 import { processWarningLogger } from './default-log.ts';
 import {
   anObject,

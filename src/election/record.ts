@@ -4,7 +4,7 @@
  * Times are kept as text, which preserves the microseconds that a Date would lose. A waiting candidate only compares records and never
  * parses a time, so a wrong clock on another machine has no effect.
  */
-import { asText, type JsonObject } from '../core/locks/json.ts';
+import { asText, type JsonObject } from '../general/json.ts';
 
 /** The fields of a Lease's `spec` that leader election uses, like client-go's LeaderElectionRecord. */
 export interface LeaseRecord {

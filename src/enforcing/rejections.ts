@@ -2,7 +2,7 @@
 import { lastingStaleClause } from '../core/clauses.ts';
 import { isExempt } from '../core/holder/identity.ts';
 import { lockKinds, type LockRef } from '../core/lock.ts';
-import { asStringList } from '../core/locks/json.ts';
+import { asStringList } from '../general/json.ts';
 import { isViolationReason, type ViolationReason } from '../core/reasons.ts';
 import { deniesStaleTimes, floorAndOwnSettings } from '../core/settings.ts';
 import type { PolicyStore } from '../policy/store.ts';

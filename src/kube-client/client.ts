@@ -16,7 +16,7 @@ import { ConnectionPool } from './connections.ts';
 import { RequestDeadline, startStopwatch } from './deadline.ts';
 import { kubeErrorFromStatus, kubeErrorFromNetwork, KubeError, throughProxy } from './errors.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
-import { parseJson } from '../core/locks/json.ts';
+import { parseJson } from '../general/json.ts';
 import { hostAndPortOf } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';
 

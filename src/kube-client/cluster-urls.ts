@@ -1,5 +1,5 @@
 /** Reads the URLs of a cluster from a KubeConfig, which in the elector's library nobody has validated. */
-import { asText } from '../core/locks/json.ts';
+import { asText } from '../general/json.ts';
 import { redactUrlCredentials } from './errors.ts';
 
 interface ClusterUrls {

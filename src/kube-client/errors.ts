@@ -1,7 +1,7 @@
 /** The errors of requests to the API server, each with a one-line message. */
 import { LockwardenError, messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
 import { withoutCallKey } from '../core/names/call-path.ts';
-import { stringFieldsOf, asUnchecked } from '../core/locks/json.ts';
+import { stringFieldsOf, asUnchecked } from '../general/json.ts';
 
 /**
  * Why a request failed. `gone`: the resource version is too old to watch or list from. `malformed`: the response is not what an API server

@@ -1,5 +1,5 @@
 /** Finds out which of a cluster's API servers a connection reaches, and what time that server's clock shows. */
-import { fieldsOf } from '../core/locks/json.ts';
+import { fieldsOf } from '../general/json.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
 import type { ApiVersions } from './objects.ts';

@@ -2,7 +2,7 @@
 import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
 import { KubeError, nullOnErrorKind } from './errors.ts';
 import type { RequestOptions } from './requests.ts';
-import { listAt, textAt } from '../core/locks/json.ts';
+import { listAt, textAt } from '../general/json.ts';
 import { collectionPath } from './paths.ts';
 import {
   acceptHeaderFor,

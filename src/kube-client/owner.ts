@@ -4,7 +4,7 @@
  */
 import type { KubeObject, ObjectMeta } from './objects.ts';
 import { lastAppliedKey } from '../core/last-applied.ts';
-import { jsonValueAt } from '../core/locks/json.ts';
+import { jsonValueAt } from '../general/json.ts';
 
 /** A tool that manages an object. */
 export interface Owner {

@@ -11,7 +11,7 @@ import { get, type RequestOptions } from './requests.ts';
 import { acceptHeaderFor } from './resource.ts';
 import { pods } from './resources.ts';
 import { timestampToUnixMs } from './unix-ms.ts';
-import { jsonValueAt, fieldsOf } from '../core/locks/json.ts';
+import { jsonValueAt, fieldsOf } from '../general/json.ts';
 
 export interface PodWatch {
   /** The state of a pod after each change. Iterating throws a KubeError when the watch fails or is closed. */

@@ -2,7 +2,7 @@
  * Typed requests for single objects. Responses are not validated, because the API server has validated its own objects. Each function
  * throws only a KubeError.
  */
-import { isObject } from '../core/locks/json.ts';
+import { isObject } from '../general/json.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
 import { KubeError, nullOnErrorKind } from './errors.ts';
 import type { ApiGroupList, ApiResourceList, DeleteOptions, MergePatch } from './objects.ts';

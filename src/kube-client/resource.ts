@@ -1,6 +1,6 @@
 /** Which objects a list or a watch selects, and the metadata that identifies each. */
 import { parseVersion } from '../core/memory/resource-version.ts';
-import { asText, fieldsOf, isObject, objectAt } from '../core/locks/json.ts';
+import { asText, fieldsOf, isObject, objectAt } from '../general/json.ts';
 import type { ResourceCollection } from './paths.ts';
 
 export type WatchedResource<T> = ResourceCollection<T> & ListWatchFilter<T>;

@@ -1,7 +1,7 @@
 /** Watches a single Kubernetes object and caches its latest state, like an informer for one object. */
 import type { KubeClient, KubeRequest } from './client.ts';
 import { levelOfInterruption, type KubeError } from './errors.ts';
-import { listAt, textAt } from '../core/locks/json.ts';
+import { listAt, textAt } from '../general/json.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { collectionPath, type ObjectLocation } from './paths.ts';
 import { sendObjectRequest, get, type ObjectRequest } from './requests.ts';

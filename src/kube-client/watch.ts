@@ -12,7 +12,7 @@ import type { MonotonicMs } from '../core/time/time.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { responseBytesMax, type KubeClient, type KubeStream } from './client.ts';
 import { kubeErrorFromWatch, KubeError } from './errors.ts';
-import { asText, fieldsOf, textAt } from '../core/locks/json.ts';
+import { asText, fieldsOf, textAt } from '../general/json.ts';
 import { JsonLinesParser } from './json-lines.ts';
 import { listPages, readCurrentVersion } from './list.ts';
 import { TimeSlicer, urgentPace } from '../runtime/pacer.ts';

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { lastAppliedKey } from '../core/last-applied.ts';
-import { isObject, jsonValueAt, listAt, parseJson, textAt } from '../core/locks/json.ts';
+import { isObject, jsonValueAt, listAt, parseJson, textAt } from '../general/json.ts';
 import { valueAtFieldPath } from '../text/input/manifests.ts';
 import type { FieldPath } from '../text/input/yaml.ts';
 import type { PolicyValidationError } from './policy.ts';

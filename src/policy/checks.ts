@@ -3,7 +3,7 @@
  * wait for new evidence after an edit that only rewords a message.
  */
 import { createHash } from 'node:crypto';
-import { fieldsOf, parseJson, type JsonObject } from '../core/locks/json.ts';
+import { fieldsOf, parseJson, type JsonObject } from '../general/json.ts';
 import type { LockPolicyObject } from './api.ts';
 import type { Policy } from './policy.ts';
 import { lastValidGenerationOf } from './stored-object.ts';

@@ -9,7 +9,7 @@ import {
   type ViolationReason,
 } from '../core/reasons.ts';
 import type { PolicyFloorSettings, Settings, TightenedSettings } from '../core/settings.ts';
-import { isObject } from '../core/locks/json.ts';
+import { isObject } from '../general/json.ts';
 import { enforcementLabel } from './built-in.ts';
 import {
   fieldNames,

@@ -1,6 +1,6 @@
 /** Quotas on the LockPolicies of one namespace, because all tenants share the memory and the single thread of each replica. */
-import { listAt, textAt } from '../core/locks/json.ts';
-import { sum } from '../runtime/lists.ts';
+import { listAt, textAt } from '../general/json.ts';
+import { sum } from '../general/lists.ts';
 
 /** How much of each quota some policies use. */
 export interface QuotaUsage {

@@ -2,7 +2,7 @@
  * Finds the *slips* in a policy or a fence: fields that it does not have, and fields without a value. Either would silently make it say
  * something else than its author wrote. The CRDs keep both, so they show in the object, whichever tool has written it.
  */
-import { isObject, jsonValueAt } from '../core/locks/json.ts';
+import { isObject, jsonValueAt } from '../general/json.ts';
 import type { JsonSchema } from '../text/input/json-schema.ts';
 import { unknownFields } from '../text/input/unknown-fields.ts';
 import type { FieldPath } from '../text/input/yaml.ts';

@@ -3,7 +3,7 @@
  * both use this file, so that they agree on which version of a policy is in force.
  */
 import type { LockPolicyObject } from './api.ts';
-import { isObject, parseJson } from '../core/locks/json.ts';
+import { isObject, parseJson } from '../general/json.ts';
 import type { UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 import { checkedPolicyKinds, hasUnknownField } from './slips.ts';

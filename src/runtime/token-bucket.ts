@@ -1,6 +1,6 @@
 /** A token bucket for rate limiting. The caller passes in the current time, so the bucket reads no clock. */
 import type { MonotonicMs } from '../core/time/time.ts';
-import { setInLruMap } from './lru.ts';
+import { setInLruMap } from '../general/lru.ts';
 
 /** Allows up to `burst` events at once after an idle period, and `perSecond` events in the long run. */
 export interface RateLimit {

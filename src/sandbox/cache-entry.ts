@@ -8,7 +8,7 @@ import fs from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
-import { objectAt } from '../core/locks/json.ts';
+import { objectAt } from '../general/json.ts';
 import { LockwardenError, messageOf } from '../runtime/errors.ts';
 import { cacheFolder } from './cache-folder.ts';
 import { withCacheLock, type CacheLockOptions } from './cache-lock.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { textAt } from '../core/locks/json.ts';
+import { textAt } from '../general/json.ts';
 import { loopbackAddress } from './free-port.ts';
 
 interface Kubelet extends Disposable {

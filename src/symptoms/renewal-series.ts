@@ -7,7 +7,7 @@
  * LIMIT: this needs renew times with fractions of a second, which client-go does not write into ConfigMaps and Endpoints. It also misses
  * two processes that use the Rust library kubert, because the loser of a conflict adopts the other's renewal.
  */
-import { sum } from '../runtime/lists.ts';
+import { sum } from '../general/lists.ts';
 
 /** `count` processes each renew once every `periodMs`. */
 interface RenewalSeries {

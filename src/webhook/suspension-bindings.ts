@@ -1,5 +1,5 @@
 /** Watches the RoleBindings in lockwarden's namespace, and caches those that are suspensions. */
-import { listAt, textAt } from '../core/locks/json.ts';
+import { listAt, textAt } from '../general/json.ts';
 import type { KubeRequest } from '../kube-client/client.ts';
 import { levelOfInterruption, type KubeError } from '../kube-client/errors.ts';
 import type { RoleBinding } from '../kube-client/objects.ts';

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 
 import { ensureControlPlaneBinaries } from '../../src/sandbox/control-plane-binaries.ts';
 import { startControlPlane } from '../support/audited-plane.ts';
-import { objectAt, parseJson, textAt } from '../../src/core/locks/json.ts';
+import { objectAt, parseJson, textAt } from '../../src/general/json.ts';
 import { releaseFieldManager } from '../../src/core/locks/write.ts';
 import { objectsIn } from '../../tools/render.ts';
 import type { Cluster } from '../integration/support/cluster.ts';

@@ -1,7 +1,7 @@
 /** What people, thieves and the kubelet do to one election. */
 import { expect, vi } from 'vitest';
 
-import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../src/general/json.ts';
 import { clientFor, mergePatch } from '../integration/support/requests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
 import type { TestNamespace } from '../support/identities.ts';

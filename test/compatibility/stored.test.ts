@@ -32,7 +32,7 @@ import { testMarkPrefix } from '../../src/policy/test-namespaces.ts';
 import { bypassAnnotation, parseBypass } from '../../src/features/bypasses/bypass.ts';
 import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';
 import { parseFactLine } from '../../src/webhook/facts/fact-entry.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { readReplicaReports } from '../../src/webhook/replica/presence.ts';

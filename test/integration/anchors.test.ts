@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { isNotServed } from '../../src/kube-client/errors.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { anchorObjects } from '../../src/webhook/registration/anchors.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../support/kube-client/cluster.ts';

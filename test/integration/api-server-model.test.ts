@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { afterAll, inject } from 'vitest';
-import { jsonValueAt } from '../../src/core/locks/json.ts';
+import { jsonValueAt } from '../../src/general/json.ts';
 import { answerReview, describeContract } from '../simulation/api-server/contract.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { clientFor } from './support/requests.ts';

@@ -9,7 +9,7 @@ import { createKubeClient } from '../../src/kube-client/client.ts';
 import { readGreeting } from '../../src/kube-client/greeting.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { CandidateProcess } from '../../src/sandbox/candidate-process.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../support/kube-client/cluster.ts';

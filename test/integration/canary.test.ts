@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 
 import type { Server } from '../../src/webhook/server.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts, loopbackAddress } from '../../src/sandbox/free-port.ts';
 import { CanaryLeaseClient } from '../../src/webhook/canary/canary-lease.ts';

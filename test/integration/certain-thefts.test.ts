@@ -15,7 +15,7 @@ import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
 import { decide } from '../../src/core/decide.ts';
 import { emptyDecisionFacts } from '../../src/core/facts.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
 import { isExempt } from '../../src/core/holder/identity.ts';
 import { theftSettingsFor } from '../../src/features/stand-in/provable-thefts.ts';

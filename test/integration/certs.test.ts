@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { objectAt } from '../../src/core/locks/json.ts';
+import { objectAt } from '../../src/general/json.ts';
 import { helm } from '../../tools/helm.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { files, read, root } from '../project/style/tree.ts';

@@ -1,7 +1,7 @@
 /** The Helm chart, as Helm renders it: the same objects as the kustomize base and its components. */
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { placeholderDigest } from '../../src/inspect/cluster/checks/no-image.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { renderedChart, switches, unversionedIfAnchor } from '../../tools/chart.ts';

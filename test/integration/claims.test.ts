@@ -15,7 +15,7 @@ import type { LockExplanation } from '../../src/commands/explain/explanation.ts'
 import { readLockExplanation } from '../../src/commands/explain/read-explanation.ts';
 import type { ProtectionState } from '../../src/features/protection/protection.ts';
 import { theftMethodsFor, type TheftMethod } from '../../src/features/protection/thefts.ts';
-import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
 import { failureOf, microTime, Namespace, withMetadata, withRecord } from '../support/kube-client/cluster.ts';
 import { createTestNamespace } from '../support/identities.ts';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { readManifests, type Manifest } from '../../src/text/input/manifests.ts';
 import type { LintFinding, LintRule } from '../../src/features/lint/finding.ts';
 import { lint } from '../../src/inspect/policy-files/lint.ts';

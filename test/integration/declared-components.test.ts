@@ -5,7 +5,7 @@ import {
   describeUnremovable,
   folderOfComponent,
 } from '../../src/commands/install/components.ts';
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 import { declaredComponentsIn } from '../../src/inspect/cluster/snapshot/declared-components.ts';
 import { objectsWith } from '../../tools/render.ts';
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
 import { objectsIn } from '../../tools/render.ts';

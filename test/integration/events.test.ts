@@ -5,7 +5,7 @@ import { timerSleep } from '../../src/runtime/ports.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { EventRecorder } from '../../src/kube-client/event-recorder.ts';
 import type { EventContent } from '../../src/kube-client/event.ts';
-import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';
 import { RecordingLogger } from '../support/kube-client/recorder.ts';
 import { clientFor } from './support/requests.ts';

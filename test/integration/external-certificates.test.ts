@@ -12,7 +12,7 @@ import type { ServingCertificate } from '../support/serving-certificate.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { collectionPath } from '../../src/kube-client/paths.ts';
 import { secrets } from '../../src/kube-client/resources.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace } from '../support/kube-client/cluster.ts';

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { systemClock, type Clock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import { callKeyIn, withoutCallKey } from '../../src/core/names/call-path.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';

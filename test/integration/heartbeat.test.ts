@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';
 import { startCluster } from './support/cluster.ts';

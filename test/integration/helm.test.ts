@@ -6,7 +6,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { patch } from '../../src/kube-client/requests.ts';
 import { namespaces } from '../../src/kube-client/resources.ts';
 import { findOwnNamespace } from '../../src/inspect/cluster/reading/own-namespace.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { prometheusPatches } from '../../src/commands/install/patches.ts';
 import { helm } from '../../tools/helm.ts';

@@ -11,7 +11,7 @@ import { kubectl as runPinned, objectsOf, pinCluster } from '../../src/commands/
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { runStatusCommand } from '../../src/commands/status/status.ts';
 import { locateInstallation } from '../../src/commands/uninstall/locate.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { Deployment } from '../../src/kube-client/objects.ts';
 import { getOrThrow, patch } from '../../src/kube-client/requests.ts';

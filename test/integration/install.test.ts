@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { formatMicroTime } from '../../src/core/locks/recorded-time.ts';
 import { anchorName } from '../../src/webhook/registration/anchors.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';

@@ -1,7 +1,7 @@
 /** The component leases-only on a real API server: what the account may read and register, and what a replica does with it. */
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { webhookOptionsFor } from '../../src/inspect/admission/webhooks.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../src/kube-client/client.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
 import { checkConfinement, checkParamKinds } from '../../src/features/stand-in/confinement.ts';
 import { runStatusCommand } from '../../src/commands/status/status.ts';

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { readLockExplanation } from '../../src/commands/explain/read-explanation.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, withSpec } from '../support/kube-client/cluster.ts';

@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { placeholderDigest, placeholderRepository } from '../../src/inspect/cluster/checks/no-image.ts';
 import { labelsOf } from '../../src/kube-client/resource.ts';
 import { defaultEnforcementOf } from '../../src/policy/built-in.ts';

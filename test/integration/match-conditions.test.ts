@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { desiredWebhookConfiguration } from '../../src/webhook/registration/webhook-configuration.ts';
 import {

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test, vi
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { KubeError } from '../../src/kube-client/errors.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { reportPodRunning, writePodKubeconfig } from '../../src/extras/demo/cluster.ts';
 import { CandidateProcess } from '../../src/sandbox/candidate-process.ts';

@@ -7,7 +7,7 @@ import { createKubeClient, type KubeClient } from '../../src/kube-client/client.
 import type { KubeError } from '../../src/kube-client/errors.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf } from '../support/kube-client/cluster.ts';

@@ -8,7 +8,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { collectionPath } from '../../src/kube-client/paths.ts';
 import { secrets } from '../../src/kube-client/resources.ts';
 import { suspensionRoleBinding, suspensionPlace } from '../../src/webhook/judge/suspension.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../support/audited-plane.ts';
 import { failureOf, Namespace, withMetadata } from '../support/kube-client/cluster.ts';
 import { createTestNamespace } from '../support/identities.ts';

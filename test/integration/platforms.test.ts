@@ -1,7 +1,7 @@
 /** The rules of managed clusters, as admission policies: each rejects the installation without its component, and admits it with. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';
 import { read } from '../project/style/tree.ts';

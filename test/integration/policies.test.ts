@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { runExplainCommand } from '../../src/commands/explain/explain.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { startTestCluster, type TestCluster } from './cases/support/test-cluster.ts';
 import { clientGo } from './cases/support/leases.ts';
 import type { TestLock } from './cases/support/test-lock.ts';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { runInstallCommand } from '../../src/commands/install/command.ts';
 import { componentNames, foldersOf } from '../../src/commands/install/components.ts';
 import { withRecord } from '../../src/commands/install/record.ts';
-import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../src/general/json.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';
 import { resultOf } from '../support/commands/io.ts';

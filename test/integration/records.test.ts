@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { holderChangedLogMessage, writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../src/webhook/log/record-schema.ts';
 import { violationEvent } from '../../src/webhook/log/rejection-event.ts';

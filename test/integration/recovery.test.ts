@@ -13,7 +13,7 @@ import { type CaSecretState } from '../../src/certificates/authority-state.ts';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { replicasConfigMapName } from '../../src/webhook/replica/presence.ts';

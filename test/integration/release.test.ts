@@ -6,7 +6,7 @@ import { runExplainCommand } from '../../src/commands/explain/explain.ts';
 import { runReleaseCommand, type ReleaseOptions } from '../../src/commands/release/release.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt } from '../../src/core/locks/json.ts';
+import { listAt, objectAt } from '../../src/general/json.ts';
 import { mergePatch } from '../../src/core/locks/merge-patch.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../src/policy/store.ts';

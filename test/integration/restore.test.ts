@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { objectAt, textAt } from '../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import type { CandidateProcess } from '../../src/sandbox/candidate-process.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';

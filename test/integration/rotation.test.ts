@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest'
 
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/general/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';

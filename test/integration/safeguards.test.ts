@@ -1,7 +1,7 @@
 /** What old manifests and `kubectl delete -f` do to a running installation. */
 import { expect, test, vi } from 'vitest';
 
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { failureOf } from '../support/kube-client/cluster.ts';
 import { Installation, patience } from './support/installation.ts';

@@ -1,7 +1,7 @@
 /** The CRD alone, without any replica, makes a new ClusterLockPolicy say where it applies, and leaves stored ones usable. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
-import { objectAt } from '../../src/core/locks/json.ts';
+import { objectAt } from '../../src/general/json.ts';
 import { byOpenTofu } from '../support/opentofu.ts';
 import { isInHistory, lastReleaseWithoutScopes } from '../support/releases.ts';
 import { noScope, scopeSlips, slipRejected, underFormerCrd, withScopes } from '../support/scope.ts';

@@ -7,7 +7,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { lockLocation } from '../../src/kube-client/lock-resources.ts';
 import { objectPath } from '../../src/kube-client/paths.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { objectAt } from '../../src/core/locks/json.ts';
+import { objectAt } from '../../src/general/json.ts';
 import { readFrozenViews } from '../../src/webhook/heartbeat/frozen-view.ts';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';

@@ -6,7 +6,7 @@ import { hostname } from 'node:os';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { callKeyIn, withoutCallKey } from '../../src/core/names/call-path.ts';
 import { secondsLeftIn } from '../../src/core/message.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test } from 'vitest';
 
 import type { KubeError } from '../../src/kube-client/errors.ts';
-import { listAt, objectAt } from '../../src/core/locks/json.ts';
+import { listAt, objectAt } from '../../src/general/json.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../support/kube-client/cluster.ts';
 import { describeStorm, storm } from '../support/facts-storm.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 
 import { runRenderCommand } from '../../src/commands/render/render.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import {
   kindSlashNameOf,

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { KubeError } from '../../src/kube-client/errors.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import { clockSkewAnnotationKey } from '../../src/webhook/heartbeat/server-report.ts';

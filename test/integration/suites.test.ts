@@ -8,7 +8,7 @@ import { parse } from 'yaml';
 import { runTestCommand, type TestCommandIo, type TestCommandOptions } from '../../src/commands/test/test.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { LiveCluster } from '../../src/commands/test/live/cluster.ts';

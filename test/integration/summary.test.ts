@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectPath } from '../../src/kube-client/paths.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import type { ControlPlane } from '../support/audited-plane.ts';
 import { parseSummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
 import { objectsIn } from '../../tools/render.ts';

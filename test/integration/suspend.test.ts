@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import type { ClusterStatus } from '../../src/commands/status/report.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { failureOf, microTime, Namespace } from '../support/kube-client/cluster.ts';
 import { allPermissions, createTestNamespace } from '../support/identities.ts';
 import { createFencedTeam, createWork, podNames, work } from './extras/fences/fenced-team.ts';

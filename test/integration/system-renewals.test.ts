@@ -1,7 +1,7 @@
 /** Which writes a real API server sends to the webhook under `--inspect-renewals`. */
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
 
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { selectNamespaces } from '../../src/webhook/registration/admission-objects.ts';

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, withRecord, type Plural } from '../support/kube-client/cluster.ts';

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { runNamespaceController } from '../../src/sandbox/namespace-controller.ts';
-import { listAt } from '../../src/core/locks/json.ts';
+import { listAt } from '../../src/general/json.ts';
 import { Installation } from './support/installation.ts';
 import { createPolicy, findObject, getObject, mergePatch, nameOf, ownNamespace } from './support/requests.ts';
 

@@ -6,7 +6,7 @@ import { systemClock } from '../../src/runtime/clock.ts';
 import { LockWatches } from '../../src/webhook/replica/lock-watch.ts';
 import { createKubeClient, type KubeClient, type KubeStream } from '../../src/kube-client/client.ts';
 import { KubeError } from '../../src/kube-client/errors.ts';
-import { isObject, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { isObject, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { collectionPath } from '../../src/kube-client/paths.ts';
 import * as resources from '../../src/kube-client/resources.ts';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { isObject, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { isObject, objectAt, type JsonObject } from '../../src/general/json.ts';
 import { ObjectReconciler } from '../../src/kube-client/object-reconciler.ts';
 import {
   webhookConfigurationPlace,

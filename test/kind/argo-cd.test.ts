@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/general/json.ts';
 import { apiVersion } from '../../src/policy/api.ts';
 import { root, run } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 import { runCommand } from '../../src/sandbox/run-command.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { root, run } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
 import { Applier } from '../integration/support/manifests.ts';

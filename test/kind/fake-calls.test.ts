@@ -7,7 +7,7 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { images } from '../../tools/kind/images.ts';
 import { stateFolder } from '../../tools/kind/state.ts';

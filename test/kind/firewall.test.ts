@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
 import { runStatusCommand } from '../../src/commands/status/status.ts';
-import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/general/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { untilInCharge } from '../integration/support/serve-process.ts';

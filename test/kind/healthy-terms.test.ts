@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { metadataNameOf } from '../../src/webhook/registration/admission-paths.ts';
 import { fenceObjects } from '../../src/extras/fences/objects.ts';
-import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { gapsMax } from '../../src/extras/failover/rhythm.ts';
 import { Applier } from '../integration/support/manifests.ts';

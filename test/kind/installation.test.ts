@@ -3,7 +3,7 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
 import { failureOf, microTime, Namespace } from '../support/kube-client/cluster.ts';
 import { root } from '../../tools/kind/engine.ts';

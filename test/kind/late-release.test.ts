@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { untilCalled } from '../integration/support/serve-process.ts';
 import { failureOf, Namespace } from '../support/kube-client/cluster.ts';

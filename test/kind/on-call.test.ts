@@ -5,7 +5,7 @@
 // @module-tag trial
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 import { root, run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { runDiagnoseCommand } from '../../src/extras/diagnosis/command/diagnose.ts';
-import { jsonValueAt, listAt, textAt } from '../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, textAt } from '../../src/general/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { resultOf } from '../support/commands/io.ts';
 import { Applier } from '../integration/support/manifests.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 import { serveUi } from '../../src/extras/live-page/server.ts';
-import { objectAt, textAt } from '../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../src/general/json.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
 import { startChromium } from '../support/chromium.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';

@@ -8,7 +8,7 @@ import { helm } from '../../tools/helm.ts';
 import { root, run } from '../../tools/kind/engine.ts';
 import { images } from '../../tools/kind/images.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { apiVersion } from '../../src/policy/api.ts';
 import { messageOf } from '../../src/runtime/errors.ts';
 import { theftWebhookName } from '../../src/webhook/registration/webhook-configuration.ts';

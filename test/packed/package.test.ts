@@ -10,7 +10,7 @@ import { publint } from 'publint';
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { killProcessOnExit } from '../../src/sandbox/parent-watch.ts';
 import { root } from '../project/style/tree.ts';

@@ -1,7 +1,7 @@
 /** The permissions that an installation adds to the roles `view`, `edit` and `admin` of every namespace. */
 import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { asText, listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
+import { asText, listAt, objectAt, textAt } from '../../src/general/json.ts';
 import { files, read } from './style/tree.ts';
 
 const objects = files('manifests/{base,components/*}/*.yaml')

@@ -1,6 +1,6 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
-import { objectAt } from '../../src/core/locks/json.ts';
+import { objectAt } from '../../src/general/json.ts';
 import { bypassMessage, bypassEventReason, describeBypass } from '../../src/features/bypasses/bypass.ts';
 import { summaryConfigMapName, bypassesConfigMapName } from '../../src/webhook/replica/names.ts';
 import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';

@@ -1,6 +1,6 @@
 /** Only the calls of API servers count, and a replica that cannot recognise them says so. */
 import { expect, test } from 'vitest';
-import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/general/json.ts';
 import { notedGaps } from '../../src/features/summary/notes.ts';
 import { parseSummary } from '../../src/features/summary/summary.ts';
 import { keyMissedLogMessage, writeRejectedLogMessage } from '../../src/webhook/log/record.ts';

@@ -2,7 +2,7 @@
  * An unmodified election client. It follows client-go's loop, which the other clients imitate.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go
  */
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { heldRecord, readingOf, releasedRecord, type Dialect, type Reading } from './dialects.ts';
 import type { Lock } from './lock-client.ts';
 import type { Process } from './process.ts';

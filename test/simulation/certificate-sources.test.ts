@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
-import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/general/json.ts';
 import { replicasConfigMapName, readReplicaReports } from '../../src/webhook/replica/presence.ts';
 import { BroughtCertificates, broughtSecretName } from './brought-certificates.ts';
 import { inject } from './faults.ts';

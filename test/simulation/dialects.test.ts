@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../src/general/json.ts';
 import { writesOf } from '../support/recordings.ts';
 import {
   annotationDialects,

@@ -1,7 +1,7 @@
 /** The records that election clients write. dialects.test.ts compares each with its recording in test/fixtures/wire. */
 import type { LockKind } from '../../src/core/lock.ts';
 import { leaderAnnotation } from '../../src/core/locks/annotation.ts';
-import { objectAt, parseJson, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, parseJson, textAt, type JsonObject } from '../../src/general/json.ts';
 import { formatMicroTime, formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 

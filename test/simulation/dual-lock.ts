@@ -2,7 +2,7 @@
  * A ConfigMap or Endpoints lock and a Lease of the same name, which a candidate sees as one Lease.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
  */
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { formatMicroTime } from '../../src/core/locks/recorded-time.ts';
 import { readingOf, type Dialect } from './dialects.ts';
 import type { Lock, LockClient } from './lock-client.ts';

@@ -1,6 +1,6 @@
 /** Conditions and metrics stop claiming protection while any replica lacks what it needs, and claim it again afterwards. */
 import { expect, test } from 'vitest';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { replicasConfigMapName, readReplicaReports } from '../../src/webhook/replica/presence.ts';
 import { Stage } from './habits/stage.ts';
 import { play, type Scenario } from './scenario.ts';

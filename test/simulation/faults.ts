@@ -6,7 +6,7 @@ import { webhookConfigurationName } from '../../src/webhook/registration/webhook
 import { caSecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
 import { releaseStopName } from '../../src/extras/failover/stop.ts';
 import { suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { standInPolicyNames, ownElectionLeaseName } from '../../src/webhook/replica/names.ts';
 import type { Moment } from './aims.ts';

@@ -1,6 +1,6 @@
 /** Elections go on behind a firewall that drops the API servers' calls, and nothing else withdraws the webhook. */
 import { expect, test } from 'vitest';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { parseSummary } from '../../src/features/summary/summary.ts';
 import { coverageOfCluster } from '../../src/inspect/logs/coverage.ts';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';

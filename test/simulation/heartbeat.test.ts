@@ -1,6 +1,6 @@
 /** The canary, the heartbeat and the stand-in keep the times that docs/concepts.md gives. */
 import { expect, test } from 'vitest';
-import { objectAt } from '../../src/core/locks/json.ts';
+import { objectAt } from '../../src/general/json.ts';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import { readingOf } from './dialects.ts';
 import { crash, inject } from './faults.ts';

@@ -1,6 +1,6 @@
 /** Two replicas report a lock that moves between two Deployments, or that flaps. */
 import { expect, test } from 'vitest';
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 import type { Pod } from './pod.ts';
 import { play, type Scenario } from './scenario.ts';
 import type { Workload } from './workload.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { play, type Scenario } from './scenario.ts';
 import type { Workload } from './workload.ts';
 

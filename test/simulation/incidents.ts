@@ -1,5 +1,5 @@
 /** Compares the cause that lockwarden gives for a lost leader with the faults that were injected. */
-import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../src/general/json.ts';
 import type { Cluster } from './cluster.ts';
 import { excuseAmong } from './excuses.ts';
 import type { Replica } from './replica.ts';

@@ -2,7 +2,7 @@
 import type { KubeClient, KubeRequest } from '../../src/kube-client/client.ts';
 import { isKubeError, KubeError } from '../../src/kube-client/errors.ts';
 import type { LockRef } from '../../src/core/lock.ts';
-import { jsonValueAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { jsonValueAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { withRecord } from './dialects.ts';
 

@@ -1,6 +1,6 @@
 /** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
 import { withThrottleRetry, type KubeClient } from '../../src/kube-client/client.ts';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import { collectionPath } from './api-server/resources.ts';

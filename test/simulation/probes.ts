@@ -3,7 +3,7 @@
  * would end that state.
  */
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import { compareWithClaim } from './checks/claims.ts';

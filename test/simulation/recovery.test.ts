@@ -6,7 +6,7 @@ import { carryOutStep } from '../../src/certificates/carry-out.ts';
 import { issueLeafPem } from '../../src/certificates/leaf.ts';
 import { defaultLifetimes } from '../../src/certificates/lifetimes.ts';
 import { caSecretName, fencingTokenOf, rotateAnnotation } from '../../src/certificates/secret-store.ts';
-import { objectAt, textAt } from '../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../src/general/json.ts';
 import { mergePatch } from '../../src/core/locks/merge-patch.ts';
 import { replicasConfigMapName } from '../../src/webhook/replica/presence.ts';
 import { readingOf } from './dialects.ts';

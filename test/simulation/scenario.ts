@@ -7,7 +7,7 @@ import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { caSecretName } from '../../src/certificates/secret-store.ts';
 import type { RawServeFlags } from '../../src/webhook/replica/config.ts';
-import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/general/json.ts';
 import type { Exposure } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
 import type { Invariant } from './invariants.ts';

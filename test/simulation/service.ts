@@ -1,6 +1,6 @@
 /** The way from the API servers to the replicas: a Service whose endpoints follow the readiness probes, and the TLS handshake. */
 import { X509Certificate } from 'node:crypto';
-import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { ApiNode } from './api-node.ts';
 import type { CallResult, Verdict } from './api-server/admission.ts';
 import { pemsIn } from './checks/certificates.ts';

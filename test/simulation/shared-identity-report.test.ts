@@ -1,6 +1,6 @@
 /** Two replicas without a policy report two pods that go by one identity, until the policy leaves one leader. */
 import { expect, test } from 'vitest';
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 import { play } from './scenario.ts';
 
 test('two replicas keep one Event, and stop updating it while the second pod is rejected', () =>

@@ -1,5 +1,5 @@
 /** A pod that reaches the replicas' port, and sends calls about writes that never happened. */
-import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import { lockKindApiInfo } from '../../src/core/lock.ts';
 import { admissionPath } from '../../src/core/names/call-path.ts';
 import { withMetadataChanges } from '../../src/inspect/admission/json.ts';

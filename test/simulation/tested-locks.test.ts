@@ -1,6 +1,6 @@
 /** Replicas report nothing about a lock that a policy test has marked. The same writes to an unmarked lock are the control. */
 import { expect, test } from 'vitest';
-import { objectAt, textAt } from '../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../src/general/json.ts';
 import { lockoutMessage } from '../../src/features/lockouts/lockout.ts';
 import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { testMarkKey, testMarkValue } from '../../src/webhook/policies/test-marks.ts';

@@ -1,5 +1,5 @@
 /** A pod with the candidates' ServiceAccount, or a person with kubectl, tries to get a live lock by the steps of test/unit/core/thefts. */
-import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/general/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import type { ApiNode } from './api-node.ts';

@@ -2,7 +2,7 @@
 import type { LockRef } from '../../src/core/lock.ts';
 import type { LockFence } from '../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../src/extras/fences/objects.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/general/json.ts';
 import type { Candidate, Timing } from './candidate.ts';
 import type { Cluster } from './cluster.ts';
 import { annotationDialects, leaseDialects, readingOf, dualDialects, type Dialect } from './dialects.ts';

@@ -1,5 +1,5 @@
 /** Evaluates the condition for provable thefts without an API server. */
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { provableTheftsOf } from '../../src/features/stand-in/provable-thefts.ts';
 import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../src/policy/store.ts';

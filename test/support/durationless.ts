@@ -1,5 +1,5 @@
 /** Locks without lease semantics in the namespace `team`, as their programs store them. */
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 
 export function objectIn(name: string, metadata: JsonObject, rest: JsonObject = {}): JsonObject {
   return {

@@ -1,4 +1,4 @@
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 
 /** The holder that a Lease names, or an empty string. */
 export const holderOf = (lease: unknown): string => textAt(lease, 'spec', 'holderIdentity');

@@ -1,7 +1,7 @@
 /** Recordings of real clients, as the admission requests that the API server would have sent. */
 import { readdirSync, readFileSync } from 'node:fs';
 import type { AdmissionRequest } from '../../src/webhook/judge/review.ts';
-import { textAt } from '../../src/core/locks/json.ts';
+import { textAt } from '../../src/general/json.ts';
 
 const folder = new URL('../fixtures/wire/', import.meta.url);
 

@@ -7,7 +7,7 @@ import { execa } from 'execa';
 import { expect, vi } from 'vitest';
 import { parse } from 'yaml';
 
-import { objectAt } from '../../src/core/locks/json.ts';
+import { objectAt } from '../../src/general/json.ts';
 import { read, root } from '../project/style/tree.ts';
 import { lastReleaseWithoutScopes } from './releases.ts';
 import { auditing, byKubectl, kubectl, type Declaration } from './slips.ts';

@@ -1,6 +1,6 @@
 /** Compares CEL by its syntax tree, whatever its spaces and brackets. */
 import type { ASTNode } from '@marcbachmann/cel-js';
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { JsonObject } from '../../src/general/json.ts';
 import { celEnvironment } from '../../src/inspect/admission/expressions.ts';
 
 /** A chain of `&&` or of `||` is one node with its operands in order, because grouping changes neither its value nor what is evaluated. */

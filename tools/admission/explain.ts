@@ -1,6 +1,6 @@
 /** Prints admission objects for a reviewer: with indented CEL, and a comment above each condition, variable, validation and audit annotation. */
 import { Document, isMap, isScalar, isSeq, Scalar, visit, type YAMLMap } from 'yaml';
-import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../src/general/json.ts';
 import { printCel } from './print-cel.ts';
 
 /**

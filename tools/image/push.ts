@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { usageError } from '../../src/runtime/errors.ts';
-import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/general/json.ts';
 import { writeArchive } from '../archive.ts';
 import { outputOf } from '../run.ts';
 import {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execaSync } from 'execa';
-import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../src/general/json.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { unpackArchive } from '../archive.ts';
 import { architectures, imagesIn, pushImage } from '../image/push.ts';

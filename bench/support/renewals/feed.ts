@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import { ownNamespace } from '../../../test/integration/support/stand-in.ts';
 import { issueServingCertificate } from '../../../test/support/serving-certificate.ts';
 import type { ConnectedPlane } from '../control-plane.ts';

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { buildGoProgramIfNotCached } from '../../../tools/go-program.ts';
 import { review } from '../bodies.ts';
 import { peerFile } from '../peer.ts';

@@ -4,7 +4,7 @@
  */
 import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
-import { objectAt } from '../../core/locks/json.ts';
+import { objectAt } from '../../general/json.ts';
 import type { CaSecretReading, CaSecretState } from '../../certificates/authority-state.ts';
 import { caBundleOfWebhook } from '../../certificates/observed-bundle.ts';
 import {

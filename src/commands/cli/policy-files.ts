@@ -5,7 +5,7 @@ import { usageError } from '../../runtime/errors.ts';
 import { readText, rejectPipes, type StandardInput } from '../../text/input/files.ts';
 import { distinctFiles } from '../../text/input/folders.ts';
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 
 /**
  * Matches the text of a file with a policy. Either `apiVersion` or `kind` is enough, because the other may be misspelled. A deeply indented

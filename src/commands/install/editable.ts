@@ -1,5 +1,5 @@
 /** Writes the objects that administrators may edit. `kubectl apply` would undo their edits. */
-import { jsonValueAt, textAt } from '../../core/locks/json.ts';
+import { jsonValueAt, textAt } from '../../general/json.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { lastAppliedKey } from '../../core/last-applied.ts';

@@ -4,7 +4,7 @@
  * A field is `editable`, or `repaired`, or treated as by `kubectl apply`: it is reset if the manifests name it, and stays otherwise.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { asList, fieldsOf, isObject, jsonValueAt, listAt, textAt } from '../../core/locks/json.ts';
+import { asList, fieldsOf, isObject, jsonValueAt, listAt, textAt } from '../../general/json.ts';
 import { editableOptOuts } from './injection.ts';
 
 /** Three versions of a value. Undefined means that it is absent. */

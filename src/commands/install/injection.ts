@@ -2,7 +2,7 @@
  * Finds the opt-outs: the labels and annotations in manifests/base/deployment.yaml that keep service meshes and monitoring agents from
  * injecting themselves into lockwarden's pods. Pure.
  */
-import { objectAt } from '../../core/locks/json.ts';
+import { objectAt } from '../../general/json.ts';
 
 const optOutKey = /inject|dataplane-mode|datadoghq|autotrace/;
 

@@ -6,7 +6,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { parseAllDocuments } from 'yaml';
 import type { KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
-import { parseJson, textAt } from '../../core/locks/json.ts';
+import { parseJson, textAt } from '../../general/json.ts';
 import { hasKubeconfig, requireUnpipedKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { withKustomization, type Overlay } from './overlay.ts';

@@ -1,6 +1,6 @@
 /** What the installer changes in the manifests, so that they fit the cluster. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { objectAt, textAt } from '../../core/locks/json.ts';
+import { objectAt, textAt } from '../../general/json.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import type { Patch } from './overlay.ts';
 import { listPrometheuses } from './prometheus.ts';

@@ -4,7 +4,7 @@
  *
  * INVARIANT: the record is applied with the manifests. So a `kubectl apply` by an earlier release removes it, and leaves no outdated one.
  */
-import { asStringList, listAt, parseJson, textAt } from '../../core/locks/json.ts';
+import { asStringList, listAt, parseJson, textAt } from '../../general/json.ts';
 import { installRecordKey, isBindingOf } from '../../inspect/cluster/snapshot/declared-components.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import type { Source } from './source.ts';

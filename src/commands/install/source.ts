@@ -1,5 +1,5 @@
 /** Chooses what the pods run: an image of lockwarden, or this command's program on an image of Node. Pure. */
-import { parseJson, textAt } from '../../core/locks/json.ts';
+import { parseJson, textAt } from '../../general/json.ts';
 import { defaultImageKey } from '../../inspect/cluster/snapshot/mode-source.ts';
 import { programSecretsOf } from '../../inspect/cluster/snapshot/program-secrets.ts';
 import { placeholderRepository } from '../../inspect/cluster/checks/no-image.ts';

@@ -1,4 +1,4 @@
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import { formatData, formatAsYaml } from '../../text/print/data.ts';
 
 /** Formats objects for `kubectl apply -f -`, by output format. */

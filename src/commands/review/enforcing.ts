@@ -3,7 +3,7 @@
  * would let them pass. Pure.
  */
 import type { LockKind, LockRef } from '../../core/lock.ts';
-import { asStringList } from '../../core/locks/json.ts';
+import { asStringList } from '../../general/json.ts';
 import { compatibleProfile, isViolationReason, type ViolationReason } from '../../core/reasons.ts';
 import { deniesStaleTimes } from '../../core/settings.ts';
 import { enforcedLockOf } from '../../enforcing/enforced.ts';

@@ -6,7 +6,7 @@ import { followLogs } from '../../inspect/logs/read.ts';
 import type { LogSourceOptions } from '../../inspect/logs/source.ts';
 import { withoutDoubleCounts } from '../../inspect/logs/totals.ts';
 import { supportsColour } from '../../text/print/terminal.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import { followPrinter, type RejectionOutputFormat } from '../output/rejection-table.ts';
 import { withCaveatsPrinted } from '../cli/review-io.ts';
 import { isLeftOutDryRun } from './read-period.ts';

@@ -2,7 +2,7 @@
 import { LockwardenError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
 import type { LockLogEntry, LoggedViolation } from '../../inspect/logs/entry.ts';
-import { asStringList } from '../../core/locks/json.ts';
+import { asStringList } from '../../general/json.ts';
 import { logPredictor } from './enforcing.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { clusterMayHaveFences, findMissingNamespace, readPeriod } from './read-period.ts';

@@ -9,7 +9,7 @@ import {
   type LoggedViolation,
 } from '../../inspect/logs/entry.ts';
 import { keptEntriesMax } from '../../inspect/logs/newest.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import { isProvenExempt } from '../../enforcing/rejections.ts';
 import { loggedRequesterOf, type EnforcedLock } from '../../enforcing/requirements.ts';
 

@@ -1,6 +1,6 @@
 /** Explains one rejected write to an on-call engineer, from the log entries about its lock. Pure. */
 import { sharedIdentityRemedy } from '../../symptoms/shared-identity.ts';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { reasonDescriptions, remedyForReason } from '../../core/reasons.ts';
 import { formatTimeSpan as duration } from '../../core/time/span.ts';

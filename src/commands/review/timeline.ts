@@ -7,7 +7,7 @@ import { parseLockArgument } from '../cli/lock-name.ts';
 import { renderTimelinePage } from './drawing/html.ts';
 import { renderTimelineText } from './drawing/text.ts';
 import { withCaveatsPrinted, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import { isInPeriod, type AskedPeriod } from '../../inspect/logs/asked-period.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedLockName } from '../../inspect/logs/entry.ts';
 import { describeGoneLogs } from '../../inspect/logs/gone-logs.ts';

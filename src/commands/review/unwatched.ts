@@ -2,7 +2,7 @@
  * Finds the namespaces whose checks have gained something during the period that `review --may-enforce` looks back on. lockwarden's records
  * say nothing about the earlier writes that such a check would reject. Replicas note each gain in the summary.
  */
-import { jsonValueAt } from '../../core/locks/json.ts';
+import { jsonValueAt } from '../../general/json.ts';
 import { lockKinds } from '../../core/lock.ts';
 import { inspectedRenewals } from '../../policy/fields.ts';
 import { checksIn, exampleLocks } from '../../enforcing/gains.ts';

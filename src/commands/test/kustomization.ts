@@ -5,7 +5,7 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { asText, isObject, textAt, listAt } from '../../core/locks/json.ts';
+import { asText, isObject, textAt, listAt } from '../../general/json.ts';
 import { requireNoPipe } from '../../text/input/files.ts';
 import {
   readManifests,

@@ -3,7 +3,7 @@
  * until a step fails.
  */
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { parseSignedDurationMs, timePlaceholder } from './format.ts';
 import {

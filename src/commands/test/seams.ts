@@ -1,7 +1,7 @@
 /** What extras add to policy tests: the fences that a `write` step tries, and the early release after a `crash` step. */
 import type { PodRef } from '../../core/facts.ts';
 import type { LockKind, LockState } from '../../core/lock.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { Seam } from '../../runtime/seam.ts';

@@ -10,7 +10,7 @@ import { readYaml, type YamlFault, type FieldPath, type YamlDocument } from '../
 import { yamlFaultsMax } from '../../text/input/yaml-limits.ts';
 import { addNamespace } from '../../inspect/policy-files/lint.ts';
 import { isPolicy, readPolicy } from '../../inspect/policy-files/read-policy.ts';
-import { listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../general/json.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { namespaceNameLabel, selectorAsRequirements, type Labels } from '../../policy/selector.ts';

@@ -1,6 +1,6 @@
 /** Compares the files that a suite reads with what their kustomizations would apply. */
 import { dirname, relative, sep } from 'node:path';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { isPolicy } from '../../inspect/policy-files/read-policy.ts';
 import { quoteValue, type Manifest } from '../../text/input/manifests.ts';
 import { quoteForShell } from '../../text/print/shell.ts';

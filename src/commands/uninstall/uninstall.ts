@@ -2,7 +2,7 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { firstOfEach } from '../../runtime/lists.ts';
+import { firstOfEach } from '../../general/lists.ts';
 import { printable } from '../../text/print/text.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';

@@ -2,7 +2,7 @@
  * Applies a JSON Merge Patch to an object.
  * SOURCE: https://www.rfc-editor.org/rfc/rfc7396
  */
-import { isObject, type JsonObject } from './json.ts';
+import { isObject, type JsonObject } from '../../general/json.ts';
 
 export function mergePatch(target: JsonObject, patch: JsonObject): JsonObject {
   const result = new Map(Object.entries(target));

@@ -1,6 +1,6 @@
 /** Tells which client can parse a leader annotation. Clients are stricter than lockwarden, which also protects records of unknown programs. */
 import type { RecordForm } from '../lock.ts';
-import { asText, isObject } from './json.ts';
+import { asText, isObject } from '../../general/json.ts';
 import { parseTimestampMs } from './recorded-time.ts';
 
 const rfc3339Time = /T[\d:.]+(?:Z|[+-][01]\d:[0-5]\d)$/;

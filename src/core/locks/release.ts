@@ -6,7 +6,7 @@ import { applyEdits, modify } from 'jsonc-parser';
 import { hasRecordInAnnotation, releasedLeaseDurationMs, type LockKind, type LockRef } from '../lock.ts';
 import { leaderAnnotation } from './annotation.ts';
 import { annotationOf } from './fields.ts';
-import { asText, fieldsOf, isObject, parseJson, type JsonObject } from './json.ts';
+import { asText, fieldsOf, isObject, parseJson, type JsonObject } from '../../general/json.ts';
 import { readJsonRecord } from './json-record.ts';
 import { bareLock } from './lock-object.ts';
 import { isInt32 } from './record-form.ts';

@@ -11,7 +11,7 @@ import {
   isObject,
   type JsonObject,
   type Unchecked,
-} from '../../core/locks/json.ts';
+} from '../../general/json.ts';
 import type { LockObjectFields } from '../../core/locks/fields.ts';
 
 type User = LockAdmissionRequest['userInfo'];

@@ -1,6 +1,6 @@
 /** Extracts the writes to locks from an audit event. It never throws. */
 import { unansweredTheftPattern } from '../../webhook/registration/webhook-configuration.ts';
-import { asList, asText, isObject, type JsonObject } from '../../core/locks/json.ts';
+import { asList, asText, isObject, type JsonObject } from '../../general/json.ts';
 import { hasRecordInAnnotation, kindOfResource, type LockKind, type LockRef } from '../../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../../core/time/time.ts';
 import { parseTimestampMs as millisecondsOf } from '../../core/locks/recorded-time.ts';

@@ -9,7 +9,7 @@ import {
   stringFieldsOf,
   type JsonObject,
   type Unchecked,
-} from '../../core/locks/json.ts';
+} from '../../general/json.ts';
 import { isAuditEvent } from './audit-event.ts';
 import type { AuditBody, AuditEvent, RawAuditEvent } from './audit-check.ts';
 

@@ -2,7 +2,7 @@
 import { isIdentityOfOnePod } from '../../core/holder/identity.ts';
 import { describeLock, emptyLockRecord, type LockRef } from '../../core/lock.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
-import { asText } from '../../core/locks/json.ts';
+import { asText } from '../../general/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey, podUidKey } from '../../core/locks/write.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
@@ -14,7 +14,7 @@ import {
 } from '../../history/event.ts';
 import { nextHistory, emptyHistory, leadingTerms, type TermHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { auditedWritesOf, type AuditedWrite } from './audit-event.ts';
 import { stateAfterWrite, type KnownLockState } from '../../inspect/locks/seen-write.ts';

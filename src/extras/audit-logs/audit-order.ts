@@ -1,7 +1,7 @@
 /** Sorts audit events into the order in which their writes were stored in etcd, and drops duplicates. */
 import type { ResourceVersion } from '../../core/memory/resource-version.ts';
 import { sortLines, sortNearlySorted } from './sort-lines.ts';
-import { asList, asText, isObject } from '../../core/locks/json.ts';
+import { asList, asText, isObject } from '../../general/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { readResourceVersion } from '../../core/locks/version.ts';
 import { isTruncated, auditedKindOf, withoutUnusedRequest } from './audit-event.ts';

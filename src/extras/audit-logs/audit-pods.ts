@@ -3,12 +3,12 @@
  * and the level Metadata is enough. It never throws.
  */
 import { describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
-import { asText } from '../../core/locks/json.ts';
+import { asText } from '../../general/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey } from '../../core/locks/write.ts';
 import { podTermOf, electionRoleAt, type PodRequest, type PodTerm, type PodElectionRole } from './role.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
 import { isDryRun, isWriteVerb, auditedKindOf } from './audit-event.ts';
 import { auditedClientOf, AuditHistories } from './audit-history.ts';

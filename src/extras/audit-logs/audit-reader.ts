@@ -1,5 +1,5 @@
 /** Extracts audit events and their writes to locks from the lines of an audit log, and counts unusable input. It never throws. */
-import { isObject } from '../../core/locks/json.ts';
+import { isObject } from '../../general/json.ts';
 import type { LogPiece } from '../../text/input/log-pieces.ts';
 import { findJsonRecords } from '../../text/input/log-records.ts';
 import { WrongFormatDetector } from '../../text/input/looks-like.ts';

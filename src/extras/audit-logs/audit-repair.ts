@@ -2,7 +2,7 @@
 import { hasRecordInAnnotation, kindOfResource } from '../../core/lock.ts';
 import { quoteValue } from '../../text/input/manifests.ts';
 import { parseLooseNumber, parseLooseTimestamp } from '../../text/input/spellings.ts';
-import { asList, asText, isObject, parseJson, asUnchecked } from '../../core/locks/json.ts';
+import { asList, asText, isObject, parseJson, asUnchecked } from '../../general/json.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { isLockWriteEvent } from './audit-event.ts';
 import {

@@ -1,5 +1,5 @@
 /** Recognises the deliberate thefts of `lockwarden test --cluster` in an audit log, by an audit annotation of the webhook. */
-import { asText } from '../../core/locks/json.ts';
+import { asText } from '../../general/json.ts';
 import { testedUntilKey } from '../../webhook/judge/handler.ts';
 import { auditedKindOf } from './audit-event.ts';
 import type { AuditEvent } from './audit-check.ts';

@@ -13,7 +13,7 @@ import { configMaps } from '../../kube-client/resources.ts';
 import { Elector, leaseLock, type ElectorOptions } from '../../election/elector.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { untilAborted } from '../../runtime/ports.ts';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import type { CandidateEvent } from '../../sandbox/candidate-process.ts';
 
 type Report = (event: CandidateEvent['event'], details?: Partial<CandidateEvent>) => void;

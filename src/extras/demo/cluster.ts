@@ -11,7 +11,7 @@ import type { ContainerState, KubeObject } from '../../kube-client/objects.ts';
 import { create, get, getOrThrow, patch } from '../../kube-client/requests.ts';
 import { configMaps, namespaces, pods } from '../../kube-client/resources.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import { pollUntil } from '../../runtime/until.ts';
 import { fenceObjects } from '../fences/objects.ts';
 import { apiVersion, lockPolicyDefinition, policyResources } from '../../policy/api.ts';

@@ -1,6 +1,6 @@
 /** Sends lockwarden's own log to a file during the demo, so that log lines do not bury the demo's explanations in the terminal. */
 import { closeSync, openSync } from 'node:fs';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { isKubeError } from '../../kube-client/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { logLevels, type LogLevel } from '../../webhook/log/log-level.ts';

@@ -1,6 +1,6 @@
 /** Lets the demo outlast an API server that stalls, as the embedded one can on a busy machine. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { interceptRequests, type KubeClient, type KubeRequest } from '../../kube-client/client.ts';
 import { isKubeError, isTransientError } from '../../kube-client/errors.ts';
 

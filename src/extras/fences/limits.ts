@@ -2,7 +2,7 @@
  * The quota on the LockFences of one namespace, which limits how much they slow down everybody else's writes. The API server compares each
  * write with every admission policy binding, and prepares an evaluation for each binding that matches, whoever writes. Pure.
  */
-import { listAt, objectAt } from '../../core/locks/json.ts';
+import { listAt, objectAt } from '../../general/json.ts';
 import type { FenceEntry, LockFence } from './api.ts';
 import { hasSelectors } from './objects.ts';
 import { kubectlResourceName, resourcesProtectedBy } from './resources.ts';

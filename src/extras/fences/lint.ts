@@ -11,7 +11,7 @@ import {
   type LintFinding,
   type LintRemark,
 } from '../../features/lint/finding.ts';
-import { jsonValueAt, textAt } from '../../core/locks/json.ts';
+import { jsonValueAt, textAt } from '../../general/json.ts';
 import { formatFieldPath } from '../../policy/policy.ts';
 import { lintApiGroups } from './api-groups.ts';
 import { fenceWorkloadOf, type LockFence } from './api.ts';

@@ -1,5 +1,5 @@
 /** Parses the LockFences that users have written. Never throws: any input gives a fence or at least one validation error. */
-import { isObject, textAt } from '../../core/locks/json.ts';
+import { isObject, textAt } from '../../general/json.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import type { YamlFault, FieldFault } from '../../text/input/yaml.ts';
 import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';

@@ -1,5 +1,5 @@
 /** Works out since when the holder of a lock has held it. Pure. */
-import { listAt, objectAt, type JsonObject } from '../../core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../general/json.ts';
 import type { LockHistory } from '../../inspect/locks/lock-history.ts';
 import type { LockLogEntry } from '../../inspect/logs/entry.ts';
 import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';

@@ -5,7 +5,7 @@ import { connect, type TLSSocket } from 'node:tls';
 import { networkMessageOf } from '../../kube-client/errors.ts';
 import { parseJsonLines } from '../../kube-client/json-lines.ts';
 import { trustOptions } from '../../kube-client/trust.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../general/json.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { readApiRoot } from '../../webhook/replica/names.ts';
 

@@ -7,7 +7,7 @@ import { PortForward } from '@kubernetes/client-node/dist/portforward.js';
 import { createAgent, throughAgent } from '../../kube-client/agent.ts';
 import { RequestDeadline } from '../../kube-client/deadline.ts';
 import { KubeError, networkMessageOf, throughProxy } from '../../kube-client/errors.ts';
-import { objectAt } from '../../core/locks/json.ts';
+import { objectAt } from '../../general/json.ts';
 
 interface PortForwardTarget {
   readonly namespace: string;

@@ -7,7 +7,7 @@ import * as z from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 import { bypassSchema, type Bypass } from './bypass.ts';
 
 /** LIMIT: a bypass is shown for as long as Kubernetes keeps Events. */

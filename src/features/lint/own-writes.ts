@@ -8,7 +8,7 @@ import { compileExpression, subexpressionsOf } from '../../policy/expression.ts'
 import type { Policy } from '../../policy/policy.ts';
 import { variableNameOf } from './comparisons.ts';
 import type { LintRemark } from './finding.ts';
-import { soleValueOf } from '../../runtime/lists.ts';
+import { soleValueOf } from '../../general/lists.ts';
 
 interface OwnWrite {
   readonly transition: 'release' | 'shorten';

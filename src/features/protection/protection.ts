@@ -19,7 +19,7 @@ import {
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
 import { describeSuspension, type NamespaceSuspensions } from '../../webhook/judge/suspension.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import { holderCharactersMax } from '../stand-in/provable-thefts.ts';
 import type { TheftSettings } from '../stand-in/theft-table.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';

@@ -9,7 +9,7 @@ import {
   isAdmissionPolicy,
   type AdmissionObject,
 } from '../../webhook/registration/admission-paths.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 import { standInPolicyNames } from '../../webhook/replica/names.ts';
 import { weakenedFieldOf } from './bindings.ts';
 import { noOpStandInObjects } from './policies.ts';

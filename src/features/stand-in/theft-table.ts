@@ -6,7 +6,7 @@
  * users and the exempt groups. The row ends with its namespaces.
  */
 import { protectedLeaseMaxMs, type LockRef } from '../../core/lock.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 import { matchesPattern } from '../../policy/pattern.ts';
 import { all, celString, not } from '../../webhook/registration/cel.ts';
 import { patternsOf } from './installed.ts';

@@ -1,5 +1,5 @@
 /** Judges the rows of the summary (`summary.ts`) by the present policies and namespaces, so that a full one drops the least useful. Pure. */
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { dedicatedRequirements } from '../../policy/values.ts';
 import { rejectionRecordSchema } from '../../webhook/log/record-schema.ts';

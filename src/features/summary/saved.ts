@@ -1,5 +1,5 @@
 /** Selects the summary's violations for a reader of one namespace. Pure. */
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import type { ActivitySummary } from './summary.ts';
 
 /** A row of the summary. `record` describes its first write, and `writes` says when it and its repeats happened. */

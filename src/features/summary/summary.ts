@@ -10,7 +10,7 @@ import * as z from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { configMaps } from '../../kube-client/resources.ts';
-import { parseJson, type JsonObject } from '../../core/locks/json.ts';
+import { parseJson, type JsonObject } from '../../general/json.ts';
 import type { TimePeriod } from './coverage.ts';
 import { identityKeys } from '../../webhook/log/identities.ts';
 import { writerKeyOf } from '../../webhook/log/writer-key.ts';

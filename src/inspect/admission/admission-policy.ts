@@ -1,6 +1,6 @@
 /** Evaluates a ValidatingAdmissionPolicy that lockwarden generated, as an API server would. */
 import type { AdmissionPolicy } from '../../kube-client/objects.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import {
   jsonToCelVariables,
   evaluateCel,

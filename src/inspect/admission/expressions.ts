@@ -4,7 +4,7 @@
  */
 import { Environment } from '@marcbachmann/cel-js';
 import type { Webhook } from '../../kube-client/objects.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import { mapJsonScalars } from './json.ts';
 
 /** LIMIT: high enough for lockwarden's own expressions, which API servers limit by cost instead. */

@@ -1,5 +1,5 @@
 /** Makes modified copies of JSON values. */
-import { isObject, objectAt, type JsonObject } from '../../core/locks/json.ts';
+import { isObject, objectAt, type JsonObject } from '../../general/json.ts';
 
 /** Copies a JSON value, with `change` applied to each scalar in it. */
 export function mapJsonScalars(value: unknown, change: (scalar: unknown) => unknown): unknown {

@@ -2,7 +2,7 @@
 import type { Webhook } from '../../kube-client/objects.ts';
 import { annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import { admissionPath } from '../../core/names/call-path.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import {
   desiredWebhookConfiguration,
   type WebhookConfigurationOptions,

@@ -2,7 +2,7 @@
  * Identifies the leader-election library that writes a lock. It is used only in reports, never for a verdict. The known formats come from
  * the recordings in test/fixtures/wire.
  */
-import { asText, parseJson, asUnchecked, type JsonObject, type Unchecked } from '../../core/locks/json.ts';
+import { asText, parseJson, asUnchecked, type JsonObject, type Unchecked } from '../../general/json.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import type { LockRecord, LockRef } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';

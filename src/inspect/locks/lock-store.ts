@@ -3,7 +3,7 @@ import { describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import type { SharedLockFacts } from '../../core/memory/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
 import { LockTable } from '../../webhook/judge/lock-table.ts';
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import { LockHistory } from './lock-history.ts';
 import { stateAfterWrite, stateBeforeWrite, knownStateOf, type ObservedLockWrite } from './seen-write.ts';
 

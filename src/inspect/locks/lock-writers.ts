@@ -4,7 +4,7 @@ import { isKubectl } from '../../core/holder/running-election.ts';
 import type { LockWrite } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { isSecondPodViolation } from '../../symptoms/shared-identity.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { isAppointment, type HolderWrite } from './candidacy.ts';
 import type { RejectedWrite } from './proposal.ts';

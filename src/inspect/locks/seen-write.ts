@@ -7,7 +7,7 @@ import {
   type Requester,
 } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
-import { asText, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
+import { asText, asUnchecked, type JsonObject } from '../../general/json.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { readResourceVersion } from '../../core/locks/version.ts';
 import { mergePatch } from '../../core/locks/merge-patch.ts';

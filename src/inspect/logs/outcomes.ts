@@ -5,7 +5,7 @@
 import { severalIdentities } from '../../webhook/log/identities.ts';
 import type { LockLogEntry } from './entry.ts';
 import { isReplayed } from './rejections.ts';
-import { TimeSortedList } from '../../runtime/time-sorted-list.ts';
+import { TimeSortedList } from '../../general/time-sorted-list.ts';
 import type { LockLoss } from '../../symptoms/loss.ts';
 
 export interface LoggedWrite {

@@ -1,5 +1,5 @@
 /** Repairs a line about a write, if a collector has written the namespace or name of lockwarden's pod over its keys. */
-import { asText, type JsonObject } from '../../core/locks/json.ts';
+import { asText, type JsonObject } from '../../general/json.ts';
 
 /** Matches the lock at the start of the message for the client. Its name is cut there if it is very long. */
 const lockInDetail = /^[a-z]+\/([a-z\d-]+)\/(?:([^\s/]+): )?.*\[lockwarden /;

@@ -1,6 +1,6 @@
 /** Finds the *runs* in one log: the times for which it shows a process of lockwarden. It may mix pods, and be in any order. Pure. */
 import { mergePeriods, type CoverageGap as Gap, type TimePeriod } from '../../features/summary/coverage.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import type { LogLevel } from '../../webhook/log/log-level.ts';
 import type { SignOfLife } from './entry.ts';
 import { replayReplicaName } from '../../webhook/log/record.ts';

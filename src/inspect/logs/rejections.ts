@@ -1,5 +1,5 @@
 /** Merges a logged rejection with the later lines that count its repeats, and words it for display. */
-import { asStringList } from '../../core/locks/json.ts';
+import { asStringList } from '../../general/json.ts';
 import { mergeRecords, replayReplicaName } from '../../webhook/log/record.ts';
 import { isSecondPodViolation } from '../../symptoms/shared-identity.ts';
 import { countWithNoun } from '../../text/print/words.ts';

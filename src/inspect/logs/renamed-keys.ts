@@ -1,5 +1,5 @@
 /** Restores the keys `msg` and `time` in lockwarden's log lines, if a collector has renamed them. */
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import { bypassMessage } from '../../features/bypasses/bypass.ts';
 import { theftMessage } from '../../features/thefts/theft.ts';
 import {

@@ -3,7 +3,7 @@
  * log is complete up to its end, unless it has a violation shortly before that, or more repeats than its rate allows. Pure.
  */
 import type { CoverageGap, TimePeriod } from '../../features/summary/coverage.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import { groupsMaxDefault, repeatIntervalMs, reportRate } from '../../webhook/log/deduplicator.ts';
 import type { CoverageQuery } from './coverage.ts';
 import type { LoggedViolation } from './entry.ts';

@@ -2,7 +2,7 @@
  * Reads what `review` and its subcommands have printed with `-o json`. Such a file may be from another version, and may have been edited,
  * so parsing never throws. Pure.
  */
-import { isObject, listAt, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { isObject, listAt, parseJson, textAt, type JsonObject } from '../../general/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import {
   isGapCause,

@@ -2,7 +2,7 @@
  * A theft that a policy lets pass is logged twice: as a violation at the level `info`, and as a theft at `warn`. This finds the thefts
  * whose violations a saved log lacks, so that reports can list them all the same.
  */
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import { loggedLockKey, type LoggedViolation } from './entry.ts';
 import { concurrentMs } from './outcomes.ts';
 

@@ -2,7 +2,7 @@
  * Counts each write once if several sources have it. A *total* is a violation from a saved report or the summary: unlike a line of a log,
  * it may add up writes that other entries have too, even under other uids. In doubt, a write is taken to be in both. Pure.
  */
-import { isObject, listAt, objectAt } from '../../core/locks/json.ts';
+import { isObject, listAt, objectAt } from '../../general/json.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import { identityKeys, severalIdentities } from '../../webhook/log/identities.ts';
 import { writerKeyOf } from '../../webhook/log/writer-key.ts';

@@ -5,7 +5,7 @@ import {
   type Manifest,
   type SourceFile,
 } from '../../text/input/manifests.ts';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { combineQuotaUsage, exceededQuota, noQuotaUsage, quotaUsageOf } from '../../policy/limits.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { namespaceNameLabel, type Labels } from '../../policy/selector.ts';

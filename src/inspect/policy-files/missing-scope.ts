@@ -1,7 +1,7 @@
 /** Lints a ClusterLockPolicy for a missing scope, without which the API server does not create it. */
 import { lacksScope } from '../../policy/namespace-scope.ts';
 import { scopeAdvice } from '../../policy/scope-rule.ts';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { quoteValue } from '../../text/input/manifests.ts';
 import type { PolicyFromFile } from '../../features/lint/conflicts.ts';
 import type { LintRemark } from '../../features/lint/finding.ts';

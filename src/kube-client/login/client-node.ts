@@ -8,7 +8,7 @@ import { whyFileIsUnreadable } from '../../text/input/files.ts';
 import { createAgent, throughAgent } from '../agent.ts';
 import { impersonationHeaders, trimHeaderValues } from '../client.ts';
 import { getPluginCredential, loginTimeoutMs, discardCredential, type ExecPlugin } from './exec-plugin.ts';
-import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
+import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../general/json.ts';
 import { getIdToken, type OidcLogin } from './oidc.ts';
 import { proxyUrlFor, type EnvironmentVariables } from '../proxy.ts';
 import {

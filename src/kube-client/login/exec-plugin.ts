@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { systemClock } from '../../runtime/clock.ts';
 import { isMissingProgram } from '../../runtime/missing-program.ts';
-import { isObject, parseJson, stringFieldsOf, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
+import { isObject, parseJson, stringFieldsOf, asUnchecked, type JsonObject } from '../../general/json.ts';
 import type { ExecConfig } from './kubeconfig-fields.ts';
 
 export interface ExecPlugin {

@@ -3,7 +3,7 @@
  * plugins read their other fields. Only the `exec` and OIDC settings, which lockwarden handles itself, are validated here.
  * SOURCE: https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
  */
-import { asList, stringFieldsOf, type Unchecked } from '../../core/locks/json.ts';
+import { asList, stringFieldsOf, type Unchecked } from '../../general/json.ts';
 
 export type KubeconfigFile = Unchecked<
   Record<'current-context' | 'contexts' | 'clusters' | 'users', unknown>

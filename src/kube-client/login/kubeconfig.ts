@@ -12,7 +12,7 @@ import { readYaml } from '../../text/input/yaml.ts';
 import { KubectlConfig, loadInClusterConfig } from './client-node.ts';
 import { withoutLogin } from '../cluster-urls.ts';
 import { redactUrlCredentials } from '../errors.ts';
-import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
+import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../general/json.ts';
 import { proxyUrlFor, type EnvironmentVariables } from '../proxy.ts';
 import {
   kubeconfigEntryName,

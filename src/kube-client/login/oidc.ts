@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import { decodeJwt } from 'jose/jwt/decode';
 import { systemClock } from '../../runtime/clock.ts';
 import { networkMessageOf, redactUrlCredentials, throughProxy } from '../errors.ts';
-import { parseJson, stringFieldsOf } from '../../core/locks/json.ts';
+import { parseJson, stringFieldsOf } from '../../general/json.ts';
 import { readOidcSettings, storeTokens, type UserLocation, type OidcTokens } from './stored-login.ts';
 import type { OidcSettings } from './kubeconfig-fields.ts';
 

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isMap, parseDocument, Scalar, type Document, type YAMLMap } from 'yaml';
 import { messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
 import { decodeText } from '../../text/input/decode.ts';
-import { asList, fieldsOf, parseJson } from '../../core/locks/json.ts';
+import { asList, fieldsOf, parseJson } from '../../general/json.ts';
 import {
   parseOidcSettings,
   kubeconfigEntryName,

@@ -1,6 +1,6 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { firstOfEach } from '../../runtime/lists.ts';
+import { firstOfEach } from '../../general/lists.ts';
 
 /**
  * Yields the files in a folder and its subfolders, sorted by name. It skips hidden folders and node_modules. Symbolic links are followed,

@@ -4,7 +4,7 @@
  * anything.
  */
 import { stripVTControlCharacters } from 'node:util';
-import { isObject, parseJson, type JsonObject } from '../../core/locks/json.ts';
+import { isObject, parseJson, type JsonObject } from '../../general/json.ts';
 
 interface JsonLogRecord {
   readonly value: JsonObject;

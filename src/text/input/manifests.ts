@@ -1,7 +1,7 @@
 /** Reads the Kubernetes objects in YAML and JSON files in the same way as kubectl. */
 import { describeOddSpace } from './odd-spaces.ts';
 import { readYaml, type YamlFault, type FieldPath, type LineAndColumn, type YamlDocument } from './yaml.ts';
-import { asText, isObject, stringFieldsOf, asUnchecked } from '../../core/locks/json.ts';
+import { asText, isObject, stringFieldsOf, asUnchecked } from '../../general/json.ts';
 
 export interface SourceFile {
   readonly name: string;

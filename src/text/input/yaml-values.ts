@@ -10,7 +10,7 @@ import {
   type YAMLMap,
   type YAMLSeq,
 } from 'yaml';
-import { isObject } from '../../core/locks/json.ts';
+import { isObject } from '../../general/json.ts';
 import { parseKubectlScalar } from './kubectl-scalars.ts';
 import { overLimit, requireShallow } from './yaml-limits.ts';
 

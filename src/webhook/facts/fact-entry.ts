@@ -6,7 +6,7 @@ import * as z from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../../core/memory/resource-version.ts';
 import { identityLengthMax } from '../../core/holder/holder-pod.ts';
 import { podIfSeen } from '../../core/memory/stored.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
 import {
   isSuspicion,

@@ -20,7 +20,7 @@ import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { isNodeLease } from '../../policy/built-in.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 
 /** The cached user of a lock's holder. */

@@ -11,7 +11,7 @@ import * as z from 'zod';
 import { withAnnotations } from '../../kube-client/annotations.ts';
 import type { AdmissionPolicy, Lease } from '../../kube-client/objects.ts';
 import { canaryLeaseName } from '../../core/names/canary.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 import { all, celList, celString, not } from '../registration/cel.ts';
 import { paramLeaseCel } from '../registration/lease-cel.ts';
 

@@ -7,7 +7,7 @@
 import * as z from 'zod';
 import { withAnnotations } from '../../kube-client/annotations.ts';
 import type { Lease } from '../../kube-client/objects.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 
 const reportKey = 'lockwarden.dev/api-servers';
 /** The annotation that tells the stand-in how far the clocks differ at most, such as `21s`. It stays while lockwarden is down. */

@@ -14,7 +14,7 @@ import {
   parseJson,
   asUnchecked,
   type Unchecked,
-} from '../../core/locks/json.ts';
+} from '../../general/json.ts';
 import { requestedNameOf, type LockAdmissionRequest } from '../../core/locks/write.ts';
 import { exceedsJsonValues, reviewBytesMax, reviewValuesMax, uncountedBytesMax } from './bounds.ts';
 

@@ -1,5 +1,5 @@
 /** One log record can count several writes. If their holders differ, it says `(several)`, so that it does not blame all on the first. */
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 
 export const severalIdentities = '(several)';
 

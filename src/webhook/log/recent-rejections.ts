@@ -3,7 +3,7 @@
  * displace a quiet one.
  */
 import type { ViolationReport } from './deduplicator.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import { mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 

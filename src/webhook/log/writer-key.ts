@@ -1,4 +1,4 @@
-import type { JsonObject } from '../../core/locks/json.ts';
+import type { JsonObject } from '../../general/json.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
 const keys: readonly (keyof RejectionRecord)[] = [

@@ -2,7 +2,7 @@
  * The ConfigMap in which the leader publishes a copy of the webhook configuration, for users who may not read the original. The copy lacks
  * the secret key by which replicas recognise API servers. Pure.
  */
-import { isObject, parseJson } from '../../core/locks/json.ts';
+import { isObject, parseJson } from '../../general/json.ts';
 import { withoutCallKey } from '../../core/names/call-path.ts';
 import type { ConfigMap, WebhookConfiguration } from '../../kube-client/objects.ts';
 

@@ -1,6 +1,6 @@
 /** Finds the fields in which an object that lockwarden owns differs from its desired state. */
 import type { KubeObject, WebhookConfiguration } from '../../kube-client/objects.ts';
-import { isObject } from '../../core/locks/json.ts';
+import { isObject } from '../../general/json.ts';
 import { keyOwnerLabel } from './call-key.ts';
 
 /** LIMIT: more paths would overload a log line, and mean that nearly all differ. */

@@ -3,11 +3,11 @@
  * away: if no such pod is found in time, the key decides (docs/development/decisions/0021-callers.md).
  */
 import { randomUUID } from 'node:crypto';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { probeMarkAnnotation } from '../../core/names/canary.ts';
 import { watchPodsAt, type PodWatch } from '../../kube-client/pod-reports.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
+import { setInLruMap } from '../../general/lru.ts';
 import { abortAfter } from '../../runtime/ports.ts';
 import type { Caller } from '../judge/call.ts';
 import type { PickDependencies } from './context.ts';

@@ -4,7 +4,7 @@ import { isPermanentRejection, type KubeError } from '../../kube-client/errors.t
 import { webhookConfigurationName } from '../registration/webhook-configuration.ts';
 import { canaryLeaseName } from '../../core/names/canary.ts';
 import type { ReplicaTask } from './tasks.ts';
-import { textAt } from '../../core/locks/json.ts';
+import { textAt } from '../../general/json.ts';
 import { quotedHeartbeatOf } from '../heartbeat/frozen-view.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import {

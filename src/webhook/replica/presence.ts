@@ -8,7 +8,7 @@
 import * as z from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import type { RotationPlan } from '../../certificates/plan.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 import { replicaTaskFailureSchema } from './stored-failures.ts';
 
 export const replicasConfigMapName = 'lockwarden-replicas';

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { failureCauses, type ReplicaTaskFailure } from './tasks.ts';
-import { parseJson } from '../../core/locks/json.ts';
+import { parseJson } from '../../general/json.ts';
 
 /** A failing task, as it is stored in clusters. So the field names must not be renamed. */
 export const replicaTaskFailureSchema = z

@@ -1,7 +1,7 @@
 /** Restores locks as a backup tool does: it creates the object, and then writes the managedFields of the backup. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { leaderAnnotation, microTime, type Plural } from '../../support/kube-client/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
 import { clientGo } from './support/leases.ts';

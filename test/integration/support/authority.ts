@@ -5,7 +5,7 @@ import { splitBundle } from '../../../src/certificates/bundle.ts';
 import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { objectPath } from '../../../src/kube-client/paths.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { caBundlesOf } from '../../../src/certificates/observed-bundle.ts';
 import { caSecretLocation, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
 import { failureOf } from '../../support/kube-client/cluster.ts';

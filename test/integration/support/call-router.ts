@@ -4,7 +4,7 @@ import { Agent, createServer, request } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import { ownNamespace, type ReplicaSet } from './replica-set.ts';
 
 const host = '127.0.0.1';

@@ -1,6 +1,6 @@
 /** A candidate that writes in client-go's format whenever a test calls it, even if the write is illegitimate. */
 import type { KubeError } from '../../../src/kube-client/errors.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../../support/kube-client/cluster.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 import { clientFor } from './requests.ts';

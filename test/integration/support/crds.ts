@@ -4,7 +4,7 @@ import { parse } from 'yaml';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { nullOnErrorKind } from '../../../src/kube-client/errors.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { failureOf } from '../../support/kube-client/cluster.ts';
 import { files, read } from '../../project/style/tree.ts';
 import { nameOf } from './requests.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { expect, vi } from 'vitest';
 
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
 import { objectsIn } from '../../../tools/render.ts';
 import { read, root } from '../../project/style/tree.ts';

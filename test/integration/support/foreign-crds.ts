@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 
 import { parse } from 'yaml';
 
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 
 interface Source {
   /** Module and version. */

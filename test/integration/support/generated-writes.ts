@@ -1,7 +1,7 @@
 /** Generates updates of Leases that an API server accepts, however odd, and policies for a whole cluster. */
 import * as fc from 'fast-check';
 
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 import type { ClusterLockPolicySpec } from '../../../src/policy/api.ts';
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { KubeError } from '../../../src/kube-client/errors.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { microTime, Namespace, withSpec } from '../../support/kube-client/cluster.ts';
 
 export interface Failure {

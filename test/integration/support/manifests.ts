@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 import type { KubeClient, KubeResponse } from '../../../src/kube-client/client.ts';
 import { requestToken } from '../../../src/kube-client/login/identity.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import type { ControlPlane } from '../../../src/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../../src/sandbox/kubeconfig.ts';
 import { objectsIn, rendered } from '../../../tools/render.ts';

@@ -1,7 +1,7 @@
 /** Compares the permissions of roles with the requests in the API server's audit log. */
 import { readFile } from 'node:fs/promises';
 
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 
 /** One permission: a verb on a resource. */
 export interface Grant {

@@ -1,7 +1,7 @@
 /** Calls the read API like a program in the cluster: with a ServiceAccount token and the CA bundle of the webhook configuration. */
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { getText } from './https.ts';
 import { ownWebhookConfigurationApiPath } from '../../support/paths.ts';
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { objectAt, textAt } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../src/general/json.ts';
 import { freePorts } from '../../../src/sandbox/free-port.ts';
 import { failureOf } from '../../support/kube-client/cluster.ts';
 import { Balancer } from './balancer.ts';

@@ -1,6 +1,6 @@
 /** Names and API requests that many integration tests need. */
 import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
 import { failureOf } from '../../support/kube-client/cluster.ts';
 

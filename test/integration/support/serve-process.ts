@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { lockLocation } from '../../../src/kube-client/lock-resources.ts';
 import { objectPath } from '../../../src/kube-client/paths.ts';
-import { objectAt } from '../../../src/core/locks/json.ts';
+import { objectAt } from '../../../src/general/json.ts';
 import { leaseRecordFromSpec } from '../../../src/election/record.ts';
 import { isHeartbeatLive, heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';

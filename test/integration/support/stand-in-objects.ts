@@ -1,7 +1,7 @@
 /** Reads the stand-in's admission policies and bindings, as the replicas have written them. */
 import { expect, vi } from 'vitest';
 
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { noOpStandInObjects as objects } from '../../../src/features/stand-in/policies.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import {

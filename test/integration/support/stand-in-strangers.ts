@@ -13,7 +13,7 @@ import {
   isSameWorkload,
 } from '../../../src/core/holder/pod-names.ts';
 import type { LockWrite, Requester } from '../../../src/core/lock.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { readLease } from '../../../src/core/locks/lease.ts';
 import { releaseFieldManager } from '../../../src/core/locks/write.ts';
 import { createKubeClient } from '../../../src/kube-client/client.ts';

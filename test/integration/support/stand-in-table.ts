@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { beforeAll, expect, test } from 'vitest';
 
-import { listAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, type JsonObject } from '../../../src/general/json.ts';
 import { readLease } from '../../../src/core/locks/lease.ts';
 import {
   failureOf,

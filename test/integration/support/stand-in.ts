@@ -1,6 +1,6 @@
 /** The stand-in on a control plane where no lockwarden runs. */
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../src/general/json.ts';
 import { readOwnUsername } from '../../../src/kube-client/own-user.ts';
 import { isAdmissionPolicy } from '../../../src/webhook/registration/admission-paths.ts';
 import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 
 import type { LockRef } from '../../../src/core/lock.ts';
-import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../src/general/json.ts';
 import { leaderAnnotation, withMetadata, type Namespace } from '../../support/kube-client/cluster.ts';
 import { fieldsOf, kubectlManager, type Content, type Fields, type Request } from '../../search/object.ts';
 

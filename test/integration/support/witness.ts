@@ -8,7 +8,7 @@ import { parseCertificateChain } from '../../../src/certificates/certificate.ts'
 import { trustAnchorsOf } from '../../../src/certificates/verify.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { KubeError } from '../../../src/kube-client/errors.ts';
-import { isObject } from '../../../src/core/locks/json.ts';
+import { isObject } from '../../../src/general/json.ts';
 import { caBundlesOf } from '../../../src/certificates/observed-bundle.ts';
 import { configurationPath } from './authority.ts';
 import { repeat } from './timing.ts';

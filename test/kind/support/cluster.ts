@@ -1,7 +1,7 @@
 /** Access to the kind cluster that `npm run kind:up` created. */
 import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { run } from '../../../tools/kind/engine.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { expect, vi } from 'vitest';
 
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import { theftWebhookName } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { Applier } from '../../integration/support/manifests.ts';
 import { ownNamespace, type KindCluster } from './cluster.ts';

@@ -3,7 +3,7 @@ import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient, type KubeRequest } from '../../../src/kube-client/client.ts';
 import { grantRole, requestToken, kubeConfigWithToken } from '../../../src/kube-client/login/identity.ts';
 import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
-import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { failureOf, microTime } from '../../support/kube-client/cluster.ts';
 import { Applier } from '../../integration/support/manifests.ts';
 import type { KindCluster } from './cluster.ts';

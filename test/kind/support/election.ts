@@ -1,6 +1,6 @@
 /** An election among the pods of a Deployment. Who leads is read from their logs, because a lock cannot show two leaders. */
 import { expect, vi } from 'vitest';
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import type { KindCluster } from './cluster.ts';
 
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */

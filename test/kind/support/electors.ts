@@ -1,6 +1,6 @@
 /** Manifests of client-go and controller-runtime candidates that use pod-bound ServiceAccount tokens, as controllers do. */
 import { expect, vi } from 'vitest';
-import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../../src/general/json.ts';
 import type { KindCluster } from './cluster.ts';
 
 const securityContext = {

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
 
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import { root } from '../../../tools/kind/engine.ts';
 import { runLockwarden } from '../../integration/support/serve-process.ts';
 

@@ -2,7 +2,7 @@
  * A standby's pod that knows the key. It sends fake calls, idle requests and huge names to every replica, and meanwhile really tries to take,
  * release and delete the lock.
  */
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { rogue } from './electors.ts';
 
 /** The user of the fake calls that do not pose as the holder. */

@@ -1,6 +1,6 @@
 /** Thefts that `lockwarden review` must still count when the pods that rejected them are gone. */
 import { expect } from 'vitest';
-import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../../support/kube-client/cluster.ts';
 import { runLockwarden } from '../../integration/support/serve-process.ts';
 import type { KindCluster } from './cluster.ts';

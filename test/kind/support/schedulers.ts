@@ -1,5 +1,5 @@
 /** Two replicas of the real kube-scheduler, which elect as those of a highly available control plane do. kind's own has no rival. */
-import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import type { KindCluster } from './cluster.ts';
 
 const namespace = 'kube-system';

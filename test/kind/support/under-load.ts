@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import { Namespace } from '../../support/kube-client/cluster.ts';
 import { configurationPath } from '../../integration/support/authority.ts';
 import { Load } from '../../integration/support/load.ts';

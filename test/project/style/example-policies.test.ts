@@ -1,7 +1,7 @@
 /** The bundled policies and the manual's examples get no warning from `lint` or the webhook, and neither do their exports. */
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
-import { fieldsOf, isObject, listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { fieldsOf, isObject, listAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { lintFenceManifests } from '../../../src/extras/fences/lint.ts';
 import { reviewFence } from '../../../src/extras/fences/replica/review.ts';
 import { checkedFenceKind } from '../../../src/extras/fences/slips.ts';

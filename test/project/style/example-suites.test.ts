@@ -4,7 +4,7 @@ import { afterEach, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { runSuiteOffline } from '../../../src/commands/test/offline/run.ts';
 import type { TestResult } from '../../../src/commands/test/result.ts';
-import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { clock, removeSuiteFiles, suitePath, readSuite } from '../../support/commands/suites.ts';
 import { files, read } from './tree.ts';
 

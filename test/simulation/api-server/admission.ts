@@ -1,7 +1,7 @@
 /** Validating admission: first the stored admission policies, then the stored webhooks. Their CEL expressions are really evaluated. */
 import { labelsOf } from '../../../src/kube-client/resource.ts';
 import type { AdmissionReviewResponse } from '../../../src/webhook/judge/response.ts';
-import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { selectorMatches } from '../../../src/policy/selector.ts';
 import type { Admitted, Attempt } from './api-server.ts';
 import type { Cache } from './cache.ts';

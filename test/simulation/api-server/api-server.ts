@@ -4,7 +4,7 @@
  * It has no RBAC, no schemas for custom resources, no finalizers and no server-side apply.
  */
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
-import { jsonValueAt, isObject, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, isObject, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { mergePatch } from '../../../src/core/locks/merge-patch.ts';
 import { ApiRejection } from '../../../src/commands/test/model/typed.ts';
 import { Cache } from './cache.ts';

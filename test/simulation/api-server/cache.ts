@@ -1,5 +1,5 @@
 /** The copy of etcd that an API server keeps. It serves the watches and the parameters of admission, and it can fall behind. */
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { keyOf, type Change, type Etcd } from './etcd.ts';
 
 export class Cache {

@@ -1,5 +1,5 @@
 /** The CEL of admission: that of the policy tests, with what the stand-in needs on top. An expression that fails ends the run. */
-import { isObject, listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { isObject, listAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import {
   celEnvironment as forPolicyTests,
   suspensionCheckPattern,

@@ -1,5 +1,5 @@
 import { afterAll } from 'vitest';
-import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../../src/general/json.ts';
 import { admit, configurationIn, type CallResult } from './admission.ts';
 import { answerReview, describeContract } from './contract.ts';
 import { ServedModel } from './http.ts';

@@ -13,7 +13,7 @@ import {
   selectNamespaces,
 } from '../../../src/webhook/registration/admission-objects.ts';
 import type { AdmissionReviewResponse } from '../../../src/webhook/judge/response.ts';
-import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 import { collectionPath } from './resources.ts';

@@ -1,5 +1,5 @@
 /** The stored objects, one counter for their versions, and the recent changes. Stored objects are never modified. */
-import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../../src/general/json.ts';
 import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 
 export interface Change {

@@ -1,5 +1,5 @@
 /** The objects of the model by their paths, for tests that set them up and look at them. */
-import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import type { Etcd } from './etcd.ts';
 import { resources, selectorOf, targetOf } from './resources.ts';
 

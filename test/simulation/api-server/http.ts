@@ -1,6 +1,6 @@
 /** Serves the model over HTTP, for tests that use the real client or a whole command. */
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import {
   startFakeApiServer,
   type Asked,

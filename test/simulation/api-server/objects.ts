@@ -1,7 +1,7 @@
 /** How the API server turns the body of a write into the object that it stores. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { lockKinds } from '../../../src/core/lock.ts';
-import { jsonValueAt, listAt, objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, objectAt, type JsonObject } from '../../../src/general/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 import { managedFieldsAfterWrite } from '../../../src/commands/test/model/managed-fields.ts';

@@ -1,6 +1,6 @@
 /** The resources that the model serves, their paths, and selectors. */
 import { labelsOf } from '../../../src/kube-client/resource.ts';
-import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../../src/general/json.ts';
 
 export interface Resource {
   readonly group: string;

@@ -1,5 +1,5 @@
 /** The answers of the API server, and its failures in the words that it uses. */
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import type { Resource } from './resources.ts';
 
 export interface Answer {

@@ -1,6 +1,6 @@
 /** lockwarden reports a theft that no replica has checked, and raises no other alarm (docs/review.md). */
 import { describeLock, lockKinds, type LockRef } from '../../../src/core/lock.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import { bypassMessage } from '../../../src/features/bypasses/bypass.ts';
 import { hasWithdrawnEntries } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { collectionPath } from '../api-server/resources.ts';

@@ -1,6 +1,6 @@
 /** Well-behaved clients are neither rejected nor kept waiting, and nobody is rejected against the policy. */
 import { unansweredTheftPattern } from '../../../src/webhook/registration/webhook-configuration.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
 import { kubeconfigUser } from '../kubectl.ts';

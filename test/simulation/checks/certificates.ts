@@ -1,7 +1,7 @@
 /** The API server trusts every certificate that it is served, and rotations come to an end. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { caSecretName, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
-import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, parseJson, textAt } from '../../../src/general/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type Replica } from '../replica.ts';

@@ -1,7 +1,7 @@
 /** The events that a check can follow. */
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { canaryWarning } from '../../../src/core/names/canary.ts';
-import { jsonValueAt, listAt, textAt } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, textAt } from '../../../src/general/json.ts';
 import type { ApiNode } from '../api-node.ts';
 import type { Verdict } from '../api-server/admission.ts';
 import type { Attempt } from '../api-server/api-server.ts';

@@ -1,5 +1,5 @@
 /** The conditions of policies and the count of protected locks are true, in both directions. */
-import { listAt, objectAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../../src/general/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { rejects, rejectsEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Replica } from '../replica.ts';

@@ -1,5 +1,5 @@
 /** Keeps the ledgers and the trace of the locks, for the other checks. */
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { garbageCollector, isAnswered, stampOfThief, type Check, type LockWrite } from './check.ts';
 

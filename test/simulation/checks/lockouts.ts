@@ -1,5 +1,5 @@
 /** lockwarden reports each lock that it keeps without a leader, by whichever rule, and no lock whose holder renews it. */
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import { lockoutsConfigMapName } from '../../../src/webhook/replica/names.ts';
 import { lockoutMessage, readLockouts } from '../../../src/features/lockouts/lockout.ts';
 import type { Cluster } from '../cluster.ts';

@@ -1,6 +1,6 @@
 /** A leader that is lost while all is well gets an incident, with its times, at every replica (docs/extras/diagnose.md). */
 import { describeLock } from '../../../src/core/lock.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import type { Commitment } from '../ledger.ts';

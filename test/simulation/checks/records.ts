@@ -1,5 +1,5 @@
 /** The log, the counts and the summary have what has happened, and nothing else (docs/review.md). */
-import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, parseJson, textAt } from '../../../src/general/json.ts';
 import {
   holderChangedLogMessage,
   violationLogMessages,

@@ -1,7 +1,7 @@
 /** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
 import { theftMessage } from '../../../src/features/thefts/theft.ts';
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { lockoutMessage } from '../../../src/features/lockouts/lockout.ts';
 import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';

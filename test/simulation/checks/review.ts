@@ -1,5 +1,5 @@
 /** Compares the rejections that clients got with what `lockwarden review --cluster` would say now (docs/review.md). */
-import { objectAt, textAt } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../src/general/json.ts';
 import { leaseRecordFromSpec } from '../../../src/election/record.ts';
 import type { TimeCoverage } from '../../../src/features/summary/coverage.ts';
 import { parseSummary, type ActivitySummary } from '../../../src/features/summary/summary.ts';

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { webhookConfigurationName } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
 import { caSecretName } from '../../../src/certificates/secret-store.ts';
-import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt, parseJson, textAt } from '../../../src/general/json.ts';
 import { replicasConfigMapName } from '../../../src/webhook/replica/presence.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';

@@ -2,7 +2,7 @@
  * The stand-in is awake only in outages, which few writes meet. So each write that a replica checks is also shown to the installed
  * stand-in, as if the heartbeat had expired. They may differ only as docs/reference/rules.md says.
  */
-import { objectAt, textAt } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../src/general/json.ts';
 import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { rejectionByPolicies } from '../api-server/admission.ts';
 import type { Cluster } from '../cluster.ts';

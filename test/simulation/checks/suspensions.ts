@@ -1,5 +1,5 @@
 /** A suspension stops all rejections within three seconds, and ends when it should. Watches that hang are no excuse. */
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import { suspendsMs } from '../protection.ts';

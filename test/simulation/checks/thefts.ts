@@ -1,6 +1,6 @@
 /** A thief does not get a live lock that the policy protects. This follows the manual, and does not ask lockwarden what it would do. */
 import { theftWebhookName } from '../../../src/webhook/registration/webhook-configuration.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
 import { isKubectl } from '../kubectl.ts';

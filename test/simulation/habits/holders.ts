@@ -1,5 +1,5 @@
 /** Habits that differ in who the holder is. */
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import type { Habits } from './habits.ts';
 import type { Answer } from './stage.ts';
 

@@ -1,6 +1,6 @@
 /** Habits of those who write policies. */
 import { lockoutsConfigMapName } from '../../../src/webhook/replica/names.ts';
-import { jsonValueAt, listAt, textAt } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, textAt } from '../../../src/general/json.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Habits } from './habits.ts';

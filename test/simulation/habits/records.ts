@@ -1,5 +1,5 @@
 /** Habits that differ in what is written. */
-import { listAt, objectAt } from '../../../src/core/locks/json.ts';
+import { listAt, objectAt } from '../../../src/general/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 import { annotationDialects, leaseDialects } from '../dialects.ts';
 import type { Habits } from './habits.ts';

@@ -3,7 +3,7 @@ import { unansweredTheftPattern } from '../../../src/webhook/registration/webhoo
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import type { KubeError } from '../../../src/kube-client/errors.ts';
 import type { ProtectionState } from '../../../src/features/protection/protection.ts';
-import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../../src/general/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 import { collectionPath } from '../api-server/resources.ts';

@@ -7,7 +7,7 @@ import {
   type LeaseRecord,
   type StoredLease,
 } from '../../../src/election/record.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 
 export type Operation = 'get' | 'create' | 'update';
 

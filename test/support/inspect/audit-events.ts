@@ -1,6 +1,6 @@
 /** The audit log that an API server would have written of a recording, and of single writes. */
 import { lockKindApiInfo } from '../../../src/core/lock.ts';
-import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { isObject, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { mergePatch } from '../../../src/core/locks/merge-patch.ts';
 import { formatRfc3339Seconds } from '../../../src/text/print/words.ts';
 import { writesOf, type RecordedWrite } from '../recordings.ts';

@@ -1,6 +1,6 @@
 /** A cluster for commands that read locks. */
 import { afterEach, beforeEach } from 'vitest';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { failure, kubeconfigText, startFakeApiServer, type Asked } from '../kube-client/fake-api-server.ts';
 import { lease, orders, t0, type Written } from './leases.ts';
 import { ServedModel } from '../../simulation/api-server/http.ts';

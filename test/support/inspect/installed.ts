@@ -1,5 +1,5 @@
 /** The objects by which commands see that lockwarden runs and enforces. */
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { webhooksForPolicies } from '../../../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { standInObjects } from '../../../src/features/stand-in/policies.ts';

@@ -1,7 +1,7 @@
 /** Leases as an API server stores them. */
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { formatRfc3339Seconds } from '../../../src/text/print/words.ts';
 
 /** The API server's time at the monotonic clock's 0. */

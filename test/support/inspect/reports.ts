@@ -18,7 +18,7 @@ import {
 import { replayReport, type ReplayReport } from '../../../src/extras/preflight/replay/replay-report.ts';
 import { observedWriteOf } from '../../../src/inspect/locks/seen-write.ts';
 import { loadPoliciesFromFiles } from '../../../src/inspect/policy-files/lint.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { lockKindOf } from '../../../src/core/locks/registry.ts';
 import type { PolicyStore } from '../../../src/policy/store.ts';
 import type { RecordedWrite } from '../recordings.ts';

@@ -5,7 +5,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { KubeError } from '../../../src/kube-client/errors.ts';
-import { isObject, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { isObject, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 
 export const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader';
 

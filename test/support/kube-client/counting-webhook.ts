@@ -3,7 +3,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import { allowedResponse } from '../../../src/webhook/judge/response.ts';
 import { issueServingCertificate } from '../serving-certificate.ts';
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { splitBundle } from '../../../src/certificates/bundle.ts';
 import { caBundlesOf } from '../../../src/certificates/observed-bundle.ts';
 import { CaBundleRepair } from '../../../src/certificates/ca-bundle-repair.ts';
-import { isObject } from '../../../src/core/locks/json.ts';
+import { isObject } from '../../../src/general/json.ts';
 import {
   failure,
   startFakeApiServer,

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { timerSleep } from '../../../src/runtime/ports.ts';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
-import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../src/general/json.ts';
 import { encodeCaSecretData } from '../../../src/certificates/authority-state.ts';
 import { CertificateRotator } from '../../../src/certificates/certificate-rotator.ts';
 import { TrustObserver } from '../../../src/certificates/observed-bundle.ts';

@@ -6,7 +6,7 @@ import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
 import { runPreflightCommand } from '../../../src/extras/preflight/preflight/preflight.ts';
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { leaderAnnotation } from '../../../src/core/locks/annotation.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { kubeconfigOf, withKubeClient } from '../../../src/inspect/cluster/reading/connect.ts';
 import { apiVersion } from '../../../src/policy/api.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { leaseEvents } from '../../../src/election/lease-events.ts';
 import type { LeaseClient } from '../../../src/election/lease-lock.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 
 async function noteSentFor(message: string): Promise<string> {
   const bodies: unknown[] = [];

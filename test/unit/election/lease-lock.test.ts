@@ -7,7 +7,7 @@ import { readPodDefaults } from '../../../src/election/pod.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../../../src/election/lease-lock.ts';
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
 import { leaseRecordFromSpec, leaseSpecFromRecord, type LeaseRecord } from '../../../src/election/record.ts';
-import { objectAt } from '../../../src/core/locks/json.ts';
+import { objectAt } from '../../../src/general/json.ts';
 import {
   failure,
   configFor,

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { objectAt } from '../../../src/core/locks/json.ts';
+import { objectAt } from '../../../src/general/json.ts';
 import { read, root } from '../../project/style/tree.ts';
 import { MemoryLease } from '../../support/election/memory-lock.ts';
 import { diagnosed } from '../../support/extras/diagnosis/diagnosis.ts';

@@ -7,7 +7,7 @@ import {
   type LockLogEntry,
 } from '../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf, type TimelineSpan } from '../../../src/inspect/logs/timeline.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../src/general/json.ts';
 import { readLock } from '../../../src/core/locks/registry.ts';
 import { nextStoredLock, type ObservedStoredLock } from '../../../src/core/memory/stored.ts';
 import { watchedWriteOf } from '../../../src/history/watched-write.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { EventRecorder } from '../../../src/kube-client/event-recorder.ts';
 import type { EventContent } from '../../../src/kube-client/event.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/general/json.ts';
 import {
   failure,
   startFakeApiServer,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import { isObject, objectAt } from '../../../src/core/locks/json.ts';
+import { isObject, objectAt } from '../../../src/general/json.ts';
 import type { WatchedResource } from '../../../src/kube-client/resource.ts';
 import type { KubeObject } from '../../../src/kube-client/objects.ts';
 import { configMaps, leases } from '../../../src/kube-client/resources.ts';

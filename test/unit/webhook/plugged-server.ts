@@ -2,7 +2,7 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { onTestFinished, vi } from 'vitest';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../src/general/json.ts';
 import type { Replica } from '../../../src/webhook/feature.ts';
 import type { AdmissionAppOptions } from '../../../src/webhook/https/app.ts';
 import type { ReplicaDependencies } from '../../../src/webhook/replica/context.ts';

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/general/json.ts';
 import { createAdmissionApp } from '../../../src/webhook/https/app.ts';
 import { leaseReviewBody } from '../../support/admission-review.ts';
 import { cases } from '../../support/effort.ts';

@@ -6,7 +6,7 @@ import { collectionPath, objectPath, type ObjectLocation } from '../../../kube-c
 import { patch } from '../../../kube-client/requests.ts';
 import { pods } from '../../../kube-client/resources.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { isObject } from '../../../core/locks/json.ts';
+import { isObject } from '../../../general/json.ts';
 import {
   lockObjectWithRecord,
   newLock,

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 import { lockKindApiInfo, type LockRef } from '../../../core/lock.ts';
-import { jsonValueAt, isObject, listAt, type JsonObject } from '../../../core/locks/json.ts';
+import { jsonValueAt, isObject, listAt, type JsonObject } from '../../../general/json.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import type { AdmissionReviewResponse } from '../../../webhook/judge/response.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';

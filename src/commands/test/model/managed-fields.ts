@@ -7,7 +7,7 @@
  * SOURCE: https://github.com/kubernetes/apimachinery/tree/v0.36.3/pkg/util/managedfields/internal
  */
 import { isDeepStrictEqual } from 'node:util';
-import { jsonValueAt, isObject, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { jsonValueAt, isObject, listAt, textAt, type JsonObject } from '../../../general/json.ts';
 import { parseTimestampMs, formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 
 interface Writer {

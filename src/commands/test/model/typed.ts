@@ -5,7 +5,7 @@
  */
 import * as z from 'zod';
 import type { LockKind } from '../../../core/lock.ts';
-import { isObject, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { isObject, textAt, type JsonObject } from '../../../general/json.ts';
 import { didYouMean } from '../../../text/input/nearest.ts';
 import type { FieldFault } from '../../../text/input/yaml.ts';
 import { filterFields } from '../../../inspect/admission/json.ts';

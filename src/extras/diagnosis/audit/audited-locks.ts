@@ -12,7 +12,7 @@ import {
 } from '../../../history/event.ts';
 import { latestTerm, emptyHistory, type TermHistory } from '../../../history/history.ts';
 import { hasTermExpired, lateRenewalThresholdMs, type LeadershipTerm } from '../../../history/term.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 import { holdsFact } from '../../diagnosis/evidence/workloads.ts';
 import { ApiServerAvailability } from '../../diagnosis/evidence/availability.ts';
 import {

@@ -3,7 +3,7 @@
  * The events must come in time order. It never throws.
  */
 import { hasRecordInAnnotation } from '../../../core/lock.ts';
-import { asText } from '../../../core/locks/json.ts';
+import { asText } from '../../../general/json.ts';
 import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
 import { workloadKindOfResource } from '../../../kube-client/workload-resources.ts';
 import { AuditEvidenceCollector, type AuditedTiming } from './audited-locks.ts';

@@ -7,7 +7,7 @@ import { isSameWorkload, containsPodName } from '../../../core/holder/pod-names.
 import { kubectlResourceName } from '../../../extras/fences/resources.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { doTermsOverlap } from '../../../history/term.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 import { wasLockRenamed, type HolderSuccession } from '../evidence/renamed.ts';
 import { usualDeadlineMs } from '../evidence/timing.ts';
 import { PossibleLocks } from './possible-locks.ts';

@@ -4,7 +4,7 @@
  */
 import { nextHistory, emptyHistory, type TermHistory } from '../../../history/history.ts';
 import { medianRenewalIntervalMs, type LeadershipTerm } from '../../../history/term.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 import type { PodRequest } from '../../audit-logs/role.ts';
 
 /** LIMIT: a lock is renewed before its program has written this many other objects of the kinds that can be locks. */

@@ -7,7 +7,7 @@ import type { LockLossDiagnosis, LockLossIncident } from '../../diagnosis/incide
 import { describeRivals } from '../../diagnosis/candidates/rivals.ts';
 import type { FindingCode, LockProblem } from '../../../inspect/locks/finding-codes.ts';
 import { claimsNoCandidate, findingsOf } from '../../../inspect/locks/lock-findings.ts';
-import { firstOfEach } from '../../../runtime/lists.ts';
+import { firstOfEach } from '../../../general/lists.ts';
 import { unreadDataLines } from '../../../inspect/cluster/snapshot/limits.ts';
 import { readLockContext } from '../../../inspect/cluster/reading/read-cluster.ts';
 import { summarizeLosses } from '../findings/brief-diagnosis.ts';

@@ -3,7 +3,7 @@
  * has no living leader. Pure.
  */
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../core/lock.ts';
-import type { JsonObject } from '../../../core/locks/json.ts';
+import type { JsonObject } from '../../../general/json.ts';
 import {
   deadHolderReportsOf,
   type DeadHolderReport,

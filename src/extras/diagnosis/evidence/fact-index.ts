@@ -1,6 +1,6 @@
 import { mergePeriods } from '../../../features/summary/coverage.ts';
 import type { DiagnosisFactOfKind } from './evidence.ts';
-import { TimeSortedList } from '../../../runtime/time-sorted-list.ts';
+import { TimeSortedList } from '../../../general/time-sorted-list.ts';
 import type { DiagnosisFact } from '../../../symptoms/loss.ts';
 
 /** Finds the facts of one kind, in the order of time: all of them, or those about one lock, pod or workload. */

@@ -5,7 +5,7 @@ import { newLoss, type LockAcquisition, type DiagnosisEvidence } from './evidenc
 import { KnownPods } from './known-pods.ts';
 import { isLockNameIncomplete } from './lock-names.ts';
 import { usualLeaseMs } from './timing.ts';
-import { TimeSortedList } from '../../../runtime/time-sorted-list.ts';
+import { TimeSortedList } from '../../../general/time-sorted-list.ts';
 import type { LockLoss } from '../../../symptoms/loss.ts';
 
 /**

@@ -1,6 +1,6 @@
 /** Reads evidence from Events: lockwarden's own reports, client-go's "became leader", and the kubelet's kills and evictions. */
 import type { CoreEvent } from '../../../kube-client/objects.ts';
-import { parseJson } from '../../../core/locks/json.ts';
+import { parseJson } from '../../../general/json.ts';
 import { printable } from '../../../text/print/text.ts';
 import { bypassAnnotation, parseBypass } from '../../../features/bypasses/bypass.ts';
 import { sharingAnnotation, sharedIdentityReason } from '../../../symptoms/shared-identity.ts';

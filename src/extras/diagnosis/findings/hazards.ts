@@ -5,7 +5,7 @@
 import type { VersionInfo } from '../../../kube-client/objects.ts';
 import { mutatingWebhookConfigurations, webhookConfigurations } from '../../../kube-client/resources.ts';
 import { describeLock } from '../../../core/lock.ts';
-import { fieldsOf } from '../../../core/locks/json.ts';
+import { fieldsOf } from '../../../general/json.ts';
 import { webhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
 import type { DiagnosisEvidence } from '../evidence/evidence.ts';
 import { usualLeaseMs } from '../evidence/timing.ts';

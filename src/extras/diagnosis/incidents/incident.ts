@@ -24,7 +24,7 @@ import { remedyFor, type RemedyLookups, type LockLossRemedy } from '../remedies/
 import { describeLossEvidence, formatDiagnosisDuration } from '../causes/sentences.ts';
 import { isUndated, roundingMs } from '../evidence/timing.ts';
 import { withLaterRejections } from '../causes/vacancy.ts';
-import { TimeSortedList } from '../../../runtime/time-sorted-list.ts';
+import { TimeSortedList } from '../../../general/time-sorted-list.ts';
 import type { DiagnosisFact, LockLoss, LockLossCause, ExplainedLoss } from '../../../symptoms/loss.ts';
 
 /** An element of `incidents` in the JSON output of `diagnose`. Times are RFC 3339; unknown values are null. */

@@ -4,7 +4,7 @@
  */
 import { workloadOf } from '../../../core/holder/pod-names.ts';
 import { findJsonRecords } from '../../../text/input/log-records.ts';
-import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
+import { parseJson, type JsonObject } from '../../../general/json.ts';
 import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';
 
 export interface LogEntry {

@@ -4,7 +4,7 @@ import { lockFenceKind, type LockFence } from '../api.ts';
 import { lintDuplicateFences } from '../lint.ts';
 import { fencesAmong, readFences } from '../parse.ts';
 import { manifestsIn, readManifests, type SourceFile } from '../../../text/input/manifests.ts';
-import { textAt } from '../../../core/locks/json.ts';
+import { textAt } from '../../../general/json.ts';
 import { apiGroup, clusterPolicyDefinition, lockPolicyDefinition } from '../../../policy/api.ts';
 import { printable } from '../../../text/print/text.ts';
 import { defaultOwnNamespace } from '../../../commands/cli/command.ts';

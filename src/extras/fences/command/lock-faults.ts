@@ -8,7 +8,7 @@ import { describeFenceGap, findFenceGaps } from '../gaps.ts';
 import { installedFences } from '../installed.ts';
 import { readServedResources } from '../served.ts';
 import { unwrittenReasons } from '../status.ts';
-import { textAt } from '../../../core/locks/json.ts';
+import { textAt } from '../../../general/json.ts';
 import { readAdmissionPolicies, readFenceLeases, findMissingNamespaces } from './reading.ts';
 import { impersonationUnknownMessage, canImpersonate } from './read-impersonation.ts';
 import { describeFence, fencePolicyNamePrefix } from '../../../webhook/registration/fence-names.ts';

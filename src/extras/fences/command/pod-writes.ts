@@ -14,7 +14,7 @@ import {
 } from '../../audit-logs/role.ts';
 import type { PodBoundToToken } from '../../../history/event.ts';
 import { leaseExpiryToleranceMs, mayHaveBegunEarlier } from '../../../history/term.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 
 /** An election as its Lease and its pods show it now. Times are Unix milliseconds. */
 export interface CurrentElectionState {

@@ -5,7 +5,7 @@
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { listPages } from '../../../kube-client/list.ts';
 import type { WatchedObject } from '../../../kube-client/resource.ts';
-import { parseJson } from '../../../core/locks/json.ts';
+import { parseJson } from '../../../general/json.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { storedSlipsOf } from '../../../policy/stored-slips.ts';
 import {

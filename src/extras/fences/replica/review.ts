@@ -1,5 +1,5 @@
 /** Checks a LockFence at admission, so that `kubectl apply` shows its errors and warnings. */
-import { asUnchecked } from '../../../core/locks/json.ts';
+import { asUnchecked } from '../../../general/json.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { formatFieldPath } from '../../../policy/policy.ts';
 import type { DeclarationReview } from '../../../webhook/judge/handler.ts';

@@ -4,7 +4,7 @@ import { countWithNoun } from '../../../text/print/words.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { AuditLogCounts } from '../../audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
-import { sum } from '../../../runtime/lists.ts';
+import { sum } from '../../../general/lists.ts';
 import { inputCaveats, describeDamagedEvents } from '../../audit-logs/input-caveats.ts';
 
 /** LIMIT: an audit level comes from the log, and may be any text. */

@@ -2,7 +2,7 @@
 import type { Enforcement } from '../../../core/reasons.ts';
 import { mergeRecords } from '../../../webhook/log/record.ts';
 import type { RejectionRecord } from '../../../webhook/log/record-schema.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 
 export type PastViolationRecord = RejectionRecord & {
   /** The writer's user agent; empty if unknown. */

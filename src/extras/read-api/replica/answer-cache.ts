@@ -1,5 +1,5 @@
 import type { Clock } from '../../../runtime/clock.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 
 /** A bounded cache with expiry. Concurrent lookups of a key share one request. */
 export class AnswerCache<T> {

@@ -3,7 +3,7 @@
  * One cooldown for all callers limits these.
  */
 import { createLocalJWKSet, type JSONWebKeySet } from 'jose';
-import { isObject, listAt, textAt } from '../../../core/locks/json.ts';
+import { isObject, listAt, textAt } from '../../../general/json.ts';
 import type { ReadApiDependencies } from './context.ts';
 import type { IssuerKeys } from './token.ts';
 

@@ -5,7 +5,7 @@
  * write is reported only if the lock's stored versions show a theft, and the report names the missing replica.
  */
 import type { Bypass } from '../bypass.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 import { bypassRetentionMs, type BypassReport } from '../bypasses.ts';
 
 /** A stored write that ended a live lease. It is a bypass unless some replica has allowed it. */

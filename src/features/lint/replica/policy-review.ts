@@ -13,7 +13,7 @@ import { lintRegularExpressions } from '../patterns.ts';
 import { describeLintRemark, hasErrorSeverity, isMisleading, lintSinglePolicy } from '../policy-remarks.ts';
 import { lintStillRejected } from '../still-rejected.ts';
 import { lintAccountsAsUsers } from '../subjects.ts';
-import { asUnchecked, jsonValueAt } from '../../../core/locks/json.ts';
+import { asUnchecked, jsonValueAt } from '../../../general/json.ts';
 import { faultsOfEdit } from '../../../policy/widening-edits.ts';
 import { slipsAppliedBy } from '../../../policy/applied-slips.ts';
 import { checkedPolicyKinds, slipsIn, type CheckedKind } from '../../../policy/slips.ts';

@@ -18,7 +18,7 @@ import {
   rejectsCandidate,
   type Lockout,
 } from '../lockout.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from '../../../webhook/replica/publisher.ts';
 

@@ -1,6 +1,6 @@
 /** Tells from a ReplicaSet, a pod and its Events why lockwarden's own pods do not start. Pure. */
 import { isOlderVersion } from '../../../kube-client/resource.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../general/json.ts';
 import { printable } from '../../../text/print/text.ts';
 import { explainPlaceholder } from './no-image.ts';
 import type { PodRestart } from '../snapshot/own-objects.ts';

@@ -10,7 +10,7 @@ import { guessPodNames } from '../../../core/holder/holder-pod.ts';
 import { emptyLockMemory } from '../../../core/memory/lock-memory.ts';
 import { parseLockRef } from '../../../core/lock.ts';
 import type { Interval } from '../../../core/time/time.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
+import { setInLruMap } from '../../../general/lru.ts';
 import type { LockHistoryStore } from '../../locks/lock-store.ts';
 import { forEachListed, type ReadScope } from './read.ts';
 import { holderAtTime, type HolderPodClues } from '../snapshot/pods/holder.ts';

@@ -1,5 +1,5 @@
 /** Reads whether the manifests suit a cluster's nodes, ports and APIs, for `install` and `status`. Every function throws KubeError. */
-import { listAt, textAt } from '../../../core/locks/json.ts';
+import { listAt, textAt } from '../../../general/json.ts';
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { listWithoutPaging } from '../../../kube-client/list.ts';
 import type { Deployment, Node } from '../../../kube-client/objects.ts';

@@ -4,7 +4,7 @@ import { list, listWithoutPaging } from '../../../kube-client/list.ts';
 import type { Deployment, CoreEvent } from '../../../kube-client/objects.ts';
 import { get } from '../../../kube-client/requests.ts';
 import { coreEvents, pods, replicaSets, secrets } from '../../../kube-client/resources.ts';
-import { objectAt, textAt } from '../../../core/locks/json.ts';
+import { objectAt, textAt } from '../../../general/json.ts';
 import { replicaSelector } from '../../../webhook/replica/names.ts';
 import { inlineStep } from '../../../text/print/advice.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';

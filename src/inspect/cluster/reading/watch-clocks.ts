@@ -10,7 +10,7 @@ import { knownStateOf } from '../../locks/seen-write.ts';
 import type { ClockEvidence } from '../checks/holder-clock.ts';
 import { silentLogger } from './lock-watches.ts';
 import type { ClusterReader } from './cluster-reader.ts';
-import { soleValueOf } from '../../../runtime/lists.ts';
+import { soleValueOf } from '../../../general/lists.ts';
 
 export interface SuspectLock {
   readonly lock: LockRef;

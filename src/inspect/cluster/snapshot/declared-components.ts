@@ -4,7 +4,7 @@
  * INVARIANT: the base sets each annotation to `false`, and a component sets its own to `true`. So every apply writes all of them, and none
  * stays behind if a tool does not prune what another one has written.
  */
-import { asStringList, jsonValueAt, listAt, objectAt, parseJson, textAt } from '../../../core/locks/json.ts';
+import { asStringList, jsonValueAt, listAt, objectAt, parseJson, textAt } from '../../../general/json.ts';
 
 export const componentKeyPrefix = 'components.lockwarden.dev/';
 export const installRecordKey = 'lockwarden.dev/install';

@@ -1,7 +1,7 @@
 /** Formats *limits*: the warnings about data that a command could not read from the cluster. Pure. */
 import type { KubeError, MissingPermission } from '../../../kube-client/errors.ts';
 import { joinWords } from '../../../text/print/words.ts';
-import { firstOfEach } from '../../../runtime/lists.ts';
+import { firstOfEach } from '../../../general/lists.ts';
 
 /** A warning that something could not be read. */
 export interface UnreadData {

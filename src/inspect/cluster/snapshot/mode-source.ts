@@ -3,7 +3,7 @@
  * cluster. Advice to change the mode must name that place, or the next apply or sync would undo the change. Pure.
  */
 import { lastAppliedKey } from '../../../core/last-applied.ts';
-import { jsonValueAt, parseJson, textAt } from '../../../core/locks/json.ts';
+import { jsonValueAt, parseJson, textAt } from '../../../general/json.ts';
 import type { KubeObject } from '../../../kube-client/objects.ts';
 import { ownerOf, writersOf, type Owner } from '../../../kube-client/owner.ts';
 import { labelsOf } from '../../../kube-client/resource.ts';

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
-import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../../src/general/json.ts';
 import { microTime } from '../../../support/kube-client/cluster.ts';
 import { gateLabel, startGate } from './gate.ts';
 import { awaitedS, liveS } from './held.ts';

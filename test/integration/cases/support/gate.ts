@@ -3,7 +3,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { messageOf, type Writer } from './writer.ts';
 
 /** Locks with this label are shown to the gate. */

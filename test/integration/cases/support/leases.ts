@@ -2,7 +2,7 @@
  * How election clients write Leases: method, patch type, preconditions, field manager, which fields, and how they print
  * a time. Each function is one client's writes, as its source or a recording (test/fixtures/wire) shows them.
  */
-import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../src/general/json.ts';
 import { microTime } from '../../../support/kube-client/cluster.ts';
 import { objectOf, type Answer, type Place, type Writer } from './writer.ts';
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
-import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../../src/general/json.ts';
 import { leaderAnnotation, microTime } from '../../../support/kube-client/cluster.ts';
 import type { TestCluster } from './test-cluster.ts';
 import { awaitedS, heldByA, liveS } from './held.ts';

@@ -1,5 +1,5 @@
 /** How older clients write the annotation of ConfigMaps and Endpoints: JSON dialects, times, and what they send around it. */
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { leaderAnnotation, microTime } from '../../../support/kube-client/cluster.ts';
 import type { Claim } from './leases.ts';
 import { objectOf, type Answer, type Place, type Writer } from './writer.ts';

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { describe, expect, it } from 'vitest';
 
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { microTime } from '../../../support/kube-client/cluster.ts';
 import type { TestCluster } from './test-cluster.ts';
 import { heldByA, liveS } from './held.ts';

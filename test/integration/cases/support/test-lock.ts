@@ -10,7 +10,7 @@ import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import type { ObservedLock } from '../../../../src/webhook/judge/lock-table.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { requestLimits } from '../../../../src/webhook/https/limits.ts';
 import { patience } from '../../../support/patience.ts';

@@ -8,7 +8,7 @@ import { json } from 'node:stream/consumers';
 
 import type { KubeConfig } from '@kubernetes/client-node';
 
-import { isObject, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { isObject, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import type { Plural } from '../../../support/kube-client/cluster.ts';
 
 /** The location of a lock object. */

@@ -11,7 +11,7 @@ import type { KubeClient } from '../../../../src/kube-client/client.ts';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
 import { runPreflightCommand } from '../../../../src/extras/preflight/preflight/preflight.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
-import { textAt } from '../../../../src/core/locks/json.ts';
+import { textAt } from '../../../../src/general/json.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import type { ControlPlane } from '../../../../src/sandbox/control-plane.ts';
 import type { CandidateOptions } from '../../../../src/sandbox/candidate-process.ts';

@@ -8,7 +8,7 @@ import { runFenceProveCommand } from '../../../../src/extras/fences/command/prov
 import { runFenceSuggestCommand } from '../../../../src/extras/fences/command/suggest.ts';
 import { canImpersonate } from '../../../../src/extras/fences/command/read-impersonation.ts';
 import type { ControlPlane } from '../../../../src/sandbox/control-plane.ts';
-import { listAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { checkImpersonation } from '../../../../src/extras/fences/impersonation.ts';
 import { FenceReconciler } from '../../../../src/extras/fences/replica/reconciler.ts';

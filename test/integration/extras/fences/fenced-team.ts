@@ -3,7 +3,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient, type KubeClient } from '../../../../src/kube-client/client.ts';
 import { kubeConfigWithToken } from '../../../../src/kube-client/login/identity.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { anchorObjects } from '../../../../src/webhook/registration/anchors.ts';
 import type { LockFence } from '../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest'
 import { parse } from 'yaml';
 
 import { createKubeClient, type KubeClient } from '../../../../src/kube-client/client.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { runFenceProveCommand } from '../../../../src/extras/fences/command/prove.ts';
 import { runFenceSuggestCommand } from '../../../../src/extras/fences/command/suggest.ts';

@@ -14,7 +14,7 @@ import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import { parseReview } from '../../../../src/webhook/judge/review.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { failureOf, Namespace, withMetadata, withRecord } from '../../../support/kube-client/cluster.ts';
 import { usual } from '../../../search/fixed.ts';

@@ -8,7 +8,7 @@ import { parse, stringify } from 'yaml';
 
 import { serveUi } from '../../../../src/extras/live-page/server.ts';
 import type { KubeClient } from '../../../../src/kube-client/client.ts';
-import { listAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { writeRejectedLogMessage } from '../../../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../../support/audited-plane.ts';
 import { fakeIo, sources } from '../../../support/commands/review.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { runDiagnoseCommand } from '../../../../src/extras/diagnosis/command/diagnose.ts';
 import type { LockLossIncident } from '../../../../src/extras/diagnosis/incidents/incident.ts';
-import { listAt, textAt } from '../../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../../src/general/json.ts';
 import { run } from '../../../../tools/kind/engine.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { Applier } from '../../../integration/support/manifests.ts';

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { writeResult } from '../../../../bench/support/result.ts';
-import { listAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../../../src/general/json.ts';
 import { Applier } from '../../../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from '../../support/cluster.ts';
 import { candidates } from '../../support/electors.ts';

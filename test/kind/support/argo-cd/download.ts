@@ -1,6 +1,6 @@
 /** Fetches Argo CD: its programs from conda-forge, and its manifests from the Go module of the same version. */
 import { join } from 'node:path';
-import { textAt } from '../../../../src/core/locks/json.ts';
+import { textAt } from '../../../../src/general/json.ts';
 import { run } from '../../../../tools/kind/engine.ts';
 import { condaEnvironment } from '../../../support/conda.ts';
 

@@ -3,7 +3,7 @@ import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, vi } from 'vitest';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { run } from '../../../../tools/kind/engine.ts';
 import { Applier } from '../../../integration/support/manifests.ts';
 import type { KindCluster } from '../cluster.ts';

@@ -1,7 +1,7 @@
 /** A cluster that issues tokens, knows users and permissions, and records each request. */
 import { exportJWK, generateKeyPair, SignJWT, type CryptoKey, type JWK } from 'jose';
 import type { KubeClient } from '../../../../src/kube-client/client.ts';
-import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../../src/general/json.ts';
 import { failure, startFakeApiServer, type Asked } from '../../kube-client/fake-api-server.ts';
 
 export const issuer = 'https://kubernetes.default.svc';

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { onTestFinished } from 'vitest';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import type { LockDisplayState } from '../../../../src/webhook/judge/lock-view.ts';
 import type { ReadApiDependencies } from '../../../../src/extras/read-api/replica/context.ts';

@@ -26,7 +26,7 @@ import {
 } from '../../../../src/certificates/plan.ts';
 import { parseCaSecret } from '../../../../src/certificates/read-authority.ts';
 import { leafProblem } from '../../../../src/certificates/verify.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { ApiServer, type Caller } from '../../../simulation/api-server/api-server.ts';
 import { collectionPath } from '../../../simulation/api-server/resources.ts';
 import { hosts, second, t0 } from './rotation.ts';

@@ -1,5 +1,5 @@
 /** States of a rotation, and facts about them. */
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import {
   caBundleOfState,
   offerInCaSecret,

@@ -6,7 +6,7 @@ import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
-import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { kubeSystemWebhookWarning } from '../../../../src/policy/add-ons.ts';
 import { apiVersion } from '../../../../src/policy/api.ts';
 import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';

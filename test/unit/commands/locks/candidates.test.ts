@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import { t0, type Written } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';

@@ -8,7 +8,7 @@ import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import type { LockLossIncident } from '../../../../src/extras/diagnosis/incidents/incident.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
-import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../src/general/json.ts';
 import { leaseObject, podObject, timeAt } from '../../extras/diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { resultOf } from '../../../support/commands/io.ts';

@@ -7,7 +7,7 @@ import { describeUnreadData } from '../../../../src/inspect/cluster/snapshot/lim
 import { readClusterSnapshot } from '../../../../src/inspect/cluster/reading/read-cluster.ts';
 import { unreadDataOf } from '../../../../src/inspect/cluster/snapshot/snapshot.ts';
 import { WatchedCluster } from '../../../../src/inspect/cluster/reading/watched-cluster.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { patience } from '../../../support/patience.ts';

@@ -1,7 +1,7 @@
 /** A team that may read only its namespace learns from `locks` what is wrong with its policies, and with its check. */
 import { expect, it } from 'vitest';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';

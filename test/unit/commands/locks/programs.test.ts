@@ -5,7 +5,7 @@ import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { lease, orders } from '../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../../support/inspect/installed.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { holderStatusOf } from '../../../../src/commands/release/holding.ts';
 import type { HolderProcessState } from '../../../../src/core/holder/process.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { emptyLockMemory } from '../../../../src/core/memory/lock-memory.ts';
 import { podProcessesOf } from '../../../../src/kube-client/pod-reports.ts';
 import { record, stored, t0 } from '../../../support/locks.ts';

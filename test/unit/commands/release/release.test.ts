@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { buildCommandTree } from '../../../../src/commands/program.ts';
 import { runReleaseCommand, type ReleaseOptions } from '../../../../src/commands/release/release.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../src/general/json.ts';
 import { mergePatch } from '../../../../src/core/locks/merge-patch.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
 import { failure, type Asked } from '../../../support/kube-client/fake-api-server.ts';

@@ -4,7 +4,7 @@ import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { locksNextStep } from '../../../../src/commands/locks/locks-summary.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, ownNamespace } from '../../../support/inspect/installed.ts';

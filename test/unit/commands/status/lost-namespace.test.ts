@@ -4,7 +4,7 @@ import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { runSuspendCommand } from '../../../../src/commands/suspend/suspend.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { webhookOptionsFor } from '../../../../src/inspect/admission/webhooks.ts';
 import { ownBindingLocation } from '../../../../src/inspect/cluster/reading/own-namespace.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';

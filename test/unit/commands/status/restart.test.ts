@@ -1,7 +1,7 @@
 /** What `status` says about a replica whose container has ended. */
 import { expect, it } from 'vitest';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';

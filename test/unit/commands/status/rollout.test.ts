@@ -1,7 +1,7 @@
 /** What commands say while old and new replicas run side by side, and after the old ones are gone. */
 import { describe, expect, it } from 'vitest';
 import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import {
   credentialsRejected,
   describeDenial,

@@ -1,7 +1,7 @@
 /** `lockwarden status` as it is called, against an API server that answers what each test says. */
 import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { textAt } from '../../../../src/core/locks/json.ts';
+import { textAt } from '../../../../src/general/json.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { ownBindingLocation } from '../../../../src/inspect/cluster/reading/own-namespace.ts';
 import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
@@ -13,7 +13,7 @@ import { noOpStandInObjects, standInObjects } from '../../../../src/features/sta
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
 import type { ClusterStatus } from '../../../../src/commands/status/report.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { withServerReport, type ApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { webhookCopyOf } from '../../../../src/webhook/registration/webhook-copy.ts';
 import { ManualTime } from '../../../support/kube-client/manual-time.ts';

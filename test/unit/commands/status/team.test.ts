@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
 import { describeLock, type LockRef } from '../../../../src/core/lock.ts';
-import { listAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, type JsonObject } from '../../../../src/general/json.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { encodeFactLine } from '../../../../src/webhook/facts/fact-entry.ts';
 import { factShardNames, shardNameOf } from '../../../../src/webhook/facts/fact-shard.ts';

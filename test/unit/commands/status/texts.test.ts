@@ -14,7 +14,7 @@ import { runResumeCommand } from '../../../../src/commands/suspend/resume.ts';
 import { runSuspendCommand } from '../../../../src/commands/suspend/suspend.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
 import { clusterStatusOf } from '../../../../src/commands/status/report.ts';
-import { objectAt } from '../../../../src/core/locks/json.ts';
+import { objectAt } from '../../../../src/general/json.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';

@@ -1,7 +1,7 @@
 /** `status` names the stored ClusterLockPolicies without a scope, and does not count them as problems. */
 import { expect, it } from 'vitest';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import { install, ownNamespace } from '../../../support/inspect/installed.ts';
 import { resultOf } from '../../../support/commands/io.ts';

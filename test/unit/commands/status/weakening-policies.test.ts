@@ -1,7 +1,7 @@
 /** `status` names the policy that lets thefts pass, and no other. */
 import { expect, it } from 'vitest';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';

@@ -1,6 +1,6 @@
 /** Setup errors, crashes and cleanup of a run on a cluster. test/integration runs whole suites on a real one. */
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { textAt, type JsonObject } from '../../../../src/general/json.ts';
 import type { SuiteResult } from '../../../../src/commands/test/result.ts';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { LiveActors } from '../../../../src/commands/test/live/actors.ts';

@@ -1,6 +1,6 @@
 /** The expectations follow the sources of apimachinery; test/integration compares the model with a real API server. */
 import { expect, it } from 'vitest';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { managedFieldsAfterWrite } from '../../../../src/commands/test/model/managed-fields.ts';
 
 const apiVersion = 'coordination.k8s.io/v1';

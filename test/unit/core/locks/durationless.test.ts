@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import {
   podTerminationKindOf,
   readDurationlessLock,

@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
-import { fieldsOf, objectAt, parseJson, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { fieldsOf, objectAt, parseJson, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { mergePatch } from '../../../../src/core/locks/merge-patch.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { placeholderFor, releasePatch } from '../../../../src/core/locks/release.ts';

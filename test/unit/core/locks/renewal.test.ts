@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../../../src/general/json.ts';
 import { mergePatch } from '../../../../src/core/locks/merge-patch.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { isPlainRenewal } from '../../../../src/core/locks/renewal.ts';

@@ -15,7 +15,7 @@ import {
   defaultElectionTiming,
   type StateMachineConfig,
 } from '../../../../src/election/timing.ts';
-import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../../src/general/json.ts';
 import { wallStartMs } from './election-clock.ts';
 import { MemoryLease } from '../../../support/election/memory-lock.ts';
 

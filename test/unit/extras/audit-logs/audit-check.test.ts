@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { checkAuditEvent, type AuditEvent } from '../../../../src/extras/audit-logs/audit-check.ts';
-import { asUnchecked } from '../../../../src/core/locks/json.ts';
+import { asUnchecked } from '../../../../src/general/json.ts';
 
 const empty = checkAuditEvent({});
 

@@ -12,7 +12,7 @@ import { readAuditLogs } from '../../../../src/extras/audit-logs/audit-log.ts';
 import type { AuditEntry } from '../../../../src/extras/audit-logs/audit-order.ts';
 import { AuditFileReader, AuditLogCounts } from '../../../../src/extras/audit-logs/audit-reader.ts';
 import type { LogPiece } from '../../../../src/text/input/piece.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../../../support/inspect/audit-events.ts';
 import type { AuditEvent } from '../../../../src/extras/audit-logs/audit-check.ts';
 import { cases } from '../../../support/effort.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { diagnosisFilter } from '../../../../src/extras/audit-logs/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/extras/audit-logs/audit-log.ts';
 import { PodRequestReader } from '../../../../src/extras/audit-logs/audit-pods.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { testIo } from '../../../support/commands/io.ts';
 import { a, b, c, Scene } from '../../extras/diagnosis/command/support/scene.ts';
 import type { AuditEvent } from '../../../../src/extras/audit-logs/audit-check.ts';

@@ -1,7 +1,7 @@
 /** What is read from one line of an audit log. */
 import { describe, expect, it } from 'vitest';
 import { AuditLogCounts } from '../../../../src/extras/audit-logs/audit-reader.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { eventsOf } from '../../../support/inspect/audit-events.ts';
 import { writesInLine } from '../../../support/inspect/reports.ts';
 

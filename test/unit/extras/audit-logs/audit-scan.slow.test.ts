@@ -10,7 +10,7 @@ import type { AuditEvent } from '../../../../src/extras/audit-logs/audit-check.t
 import { lockEventFilter } from '../../../../src/extras/audit-logs/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/extras/audit-logs/audit-log.ts';
 import { measureDisorder } from '../../../../src/extras/audit-logs/audit-scan.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { eventOf, linesOf, withTheft } from '../../../support/inspect/audit-events.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { diagnosisFilter } from '../../../../src/extras/audit-logs/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/extras/audit-logs/audit-log.ts';
 import { IncidentAudit } from '../../../../src/extras/diagnosis/audit/incident-audit.ts';

@@ -1,6 +1,6 @@
 /** Leases and Pods for tests of diagnoses. Times are seconds after `t0`. */
 import type { LockRef } from '../../../../src/core/lock.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
 
 export const timeAt = (second: number): string => new Date(t0 + second * 1_000).toISOString();

@@ -1,6 +1,6 @@
 /** How often the reconciler asks whether a ServiceAccount may impersonate, and what it says when it gets no answer. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { textAt } from '../../../../src/core/locks/json.ts';
+import { textAt } from '../../../../src/general/json.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { ImpersonationCache } from '../../../../src/extras/fences/impersonation.ts';
 import { failure } from '../../../support/kube-client/fake-api-server.ts';

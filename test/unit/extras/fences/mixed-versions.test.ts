@@ -1,6 +1,6 @@
 /** While a fence changes, an API server may pair the policy of one version with the bindings of another. */
 import { expect, test } from 'vitest';
-import { objectAt } from '../../../../src/core/locks/json.ts';
+import { objectAt } from '../../../../src/general/json.ts';
 import type { LockFence } from '../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
 import { rejectingPairs } from '../../features/support/mixes.ts';

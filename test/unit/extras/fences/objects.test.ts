@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../../../src/general/json.ts';
 import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { anchorObjects } from '../../../../src/webhook/registration/anchors.ts';
 import type { FenceEntry, LockFence } from '../../../../src/extras/fences/api.ts';

@@ -4,7 +4,7 @@ import { isAdmissionPolicy } from '../../../../src/webhook/registration/admissio
 import type { LockFence } from '../../../../src/extras/fences/api.ts';
 import { quotedRenewTime } from '../../../../src/extras/fences/expressions.ts';
 import { fenceObjects } from '../../../../src/extras/fences/objects.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { celRejectionOf } from '../../../../src/inspect/admission/admission-policy.ts';
 import { fence } from '../../../support/extras/fences/fence.ts';
 

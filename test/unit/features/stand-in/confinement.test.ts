@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import type { AdmissionPolicyBinding } from '../../../../src/kube-client/objects.ts';
 import type { KubeRequest, KubeClient } from '../../../../src/kube-client/client.ts';
 import { KubeError, kubeErrorFromStatus } from '../../../../src/kube-client/errors.ts';
-import { objectAt } from '../../../../src/core/locks/json.ts';
+import { objectAt } from '../../../../src/general/json.ts';
 import { checkConfinement, limitsName } from '../../../../src/features/stand-in/confinement.ts';
 import { ConfinementChecker } from '../../../../src/features/stand-in/replica/confinement-check.ts';
 import { admissionObjectPathOf } from '../../../support/paths.ts';

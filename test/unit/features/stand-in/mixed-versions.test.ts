@@ -1,6 +1,6 @@
 /** An API server loads each policy and each binding by itself, so it may pair any of their versions, or lack some. */
 import { expect, test } from 'vitest';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { canaryLeaseName } from '../../../../src/core/names/canary.ts';
 import { noOpStandInPolicies, standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';

@@ -1,7 +1,7 @@
 /** The policies of the stand-in, as values. */
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { standInPolicyNames } from '../../../../src/webhook/replica/names.ts';
 import {
   noOpStandInObjects,

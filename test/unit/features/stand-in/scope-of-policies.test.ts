@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { installedStandInScope, standInTheftObjects } from '../../../../src/features/stand-in/installed.ts';
 import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import {
   standInSettingsFor,
   type StandInScope,

@@ -1,6 +1,6 @@
 /** Shows the recorded writes of real clients to the awake stand-in. test/integration/stand-in.test.ts compares it with the webhook. */
 import { expect, test } from 'vitest';
-import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../src/general/json.ts';
 import { podNameKey } from '../../../../src/core/locks/write.ts';
 import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';

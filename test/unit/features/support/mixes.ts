@@ -1,5 +1,5 @@
 /** Shows a write to each pairing of one version's admission policies with another version's bindings. */
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { namespaceNameLabel } from '../../../../src/policy/selector.ts';
 import { isAdmissionPolicy, isBinding } from '../../../../src/webhook/registration/admission-paths.ts';
 import { rejectionByPolicies } from '../../../simulation/api-server/admission.ts';

@@ -1,6 +1,6 @@
 /** The model's choice of webhooks. test/integration tests the same expressions on a real API server. */
 import { afterEach, describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { evaluateCelCondition } from '../../../../src/inspect/admission/expressions.ts';
 import { matchingWebhooks, webhookOptionsFor } from '../../../../src/inspect/admission/webhooks.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';

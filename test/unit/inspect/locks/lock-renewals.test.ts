@@ -6,7 +6,7 @@ import { electionRiskFindings } from '../../../../src/inspect/locks/lock-finding
 import type { LockHistory } from '../../../../src/inspect/locks/lock-history.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
 import { unknownRequester, observedWriteOf } from '../../../../src/inspect/locks/seen-write.ts';
-import { isObject, textAt } from '../../../../src/core/locks/json.ts';
+import { isObject, textAt } from '../../../../src/general/json.ts';
 import { recordings, writesOf } from '../../../support/recordings.ts';
 import { lease, orders, type Written } from '../../../support/inspect/leases.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { onePodPolicyYaml } from '../../../../src/inspect/locks/one-pod-policy.ts';
-import { jsonValueAt, textAt } from '../../../../src/core/locks/json.ts';
+import { jsonValueAt, textAt } from '../../../../src/general/json.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import { storeWith, team } from '../../../support/policy/policies.ts';

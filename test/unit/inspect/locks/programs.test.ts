@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
-import { jsonValueAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { jsonValueAt, objectAt, textAt } from '../../../../src/general/json.ts';
 import { readDurationlessLock, type DurationlessProgram } from '../../../../src/core/locks/durationless.ts';
 import { storedRecordOf } from '../../../../src/core/locks/lock-object.ts';
 import { eve, replaced, type AuditEvent } from '../../../support/inspect/audit-events.ts';

@@ -1,6 +1,6 @@
 /** The clock and the client of a holder, each by itself. */
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import { serverMs } from '../../../../src/core/time/time.ts';

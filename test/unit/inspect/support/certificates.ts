@@ -7,7 +7,7 @@ import {
 import { certsFactsOf } from '../../../../src/commands/certs/facts.ts';
 import { certsStatusOf } from '../../../../src/commands/certs/report.ts';
 import type { CertObjects } from '../../../../src/inspect/cluster/reading/installation.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { configuration, day, hour, second, stable, step, t0 } from '../../certificates/support/rotation.ts';
 import type { ObjectRead } from '../../../../src/inspect/cluster/snapshot/object-read.ts';
 

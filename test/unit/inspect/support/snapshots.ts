@@ -10,7 +10,7 @@ import {
   type FailoverForecasts,
 } from '../../../../src/inspect/cluster/snapshot/snapshot.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
-import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../src/general/json.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { t0 } from '../../../support/inspect/leases.ts';

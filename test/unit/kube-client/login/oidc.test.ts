@@ -20,7 +20,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
-import { textAt } from '../../../../src/core/locks/json.ts';
+import { textAt } from '../../../../src/general/json.ts';
 import { listen } from '../../../support/kube-client/company.ts';
 
 function idToken(name: string, secondsLeft: number): string {

@@ -1,6 +1,6 @@
 /** The webhook configuration in the model of an API server, with ways to reject and delay writes to it. */
 import { webhookConfigurationName } from '../../../../src/webhook/registration/webhook-configuration.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { ServedModel } from '../../../simulation/api-server/http.ts';
 import type { Asked, FakeApiServer } from '../../../support/kube-client/fake-api-server.ts';
 import { Recorded } from '../../../support/kube-client/recorder.ts';

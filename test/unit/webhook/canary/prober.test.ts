@@ -6,7 +6,7 @@ import type { KubeClient } from '../../../../src/kube-client/client.ts';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { canaryWarning } from '../../../../src/core/names/canary.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import { ApiServerProber } from '../../../../src/webhook/canary/prober.ts';
 import { probeLoopIntervalMs } from '../../../../src/webhook/canary/probe-state.ts';
 import { failure, type Asked } from '../../../support/kube-client/fake-api-server.ts';

@@ -8,7 +8,7 @@ import {
 import { encodeFactLine } from '../../../../src/webhook/facts/fact-entry.ts';
 import { factsInShard, shardNameOf } from '../../../../src/webhook/facts/fact-shard.ts';
 import { SharedFactsSyncer } from '../../../../src/webhook/facts/shared-facts.ts';
-import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt } from '../../../../src/general/json.ts';
 import { failure, type Asked } from '../../../support/kube-client/fake-api-server.ts';
 import { context, logger, metric, server, time, renewFixture } from '../fixture.ts';
 import { Recorded } from '../../../support/kube-client/recorder.ts';

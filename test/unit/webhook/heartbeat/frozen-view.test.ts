@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { AdmissionPolicy } from '../../../../src/kube-client/objects.ts';
 import { canaryLeaseName } from '../../../../src/core/names/canary.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import {
   answersHeartbeatQuestion,
   readFrozenViews,

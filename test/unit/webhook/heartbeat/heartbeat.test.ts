@@ -2,7 +2,7 @@ import { setImmediate as settle } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { HeartbeatRenewer } from '../../../../src/webhook/heartbeat/heartbeat.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { memoryClient, type MemoryRequest } from '../../../support/kube-client/memory-client.ts';
 import { configure, context, logger, metric, nowMs, time, renewFixture } from '../fixture.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { withCallKey } from '../../../../src/webhook/registration/call-key.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import {
   desiredWebhookConfiguration,
   type WebhookConfigurationOptions,

@@ -1,6 +1,6 @@
 /** An API server in memory that stores whatever it is sent, for tests of several components together. */
 import { setImmediate as settle } from 'node:timers/promises';
-import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
 import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { memoryClient, type MemoryRequest } from '../../../support/kube-client/memory-client.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../src/general/json.ts';
 import {
   livingReplicas,
   readReplicaReports,

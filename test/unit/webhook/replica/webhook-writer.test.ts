@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { DesiredWebhook } from '../../../../src/webhook/replica/desired-webhook.ts';
 import { WebhookWatch } from '../../../../src/webhook/replica/webhook-watch.ts';
 import { WebhookWriter } from '../../../../src/webhook/replica/webhook-writer.ts';
-import { listAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../../../src/general/json.ts';
 import { Store } from '../../kube-client/support/store.ts';
 import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import {

@@ -6,7 +6,7 @@ import type { MonotonicMs } from '../../../../core/time/time.ts';
 import { isLockSharedByDesign } from '../../candidates/rivals.ts';
 import { isLostToOther } from '../../../../history/change.ts';
 import { flappingNote, flappingReason } from '../../../../symptoms/holder-changes.ts';
-import { setInLruMap } from '../../../../runtime/lru.ts';
+import { setInLruMap } from '../../../../general/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../../webhook/replica/context.ts';
 import type { TrackedLockChange } from '../tracked-lock.ts';

@@ -17,7 +17,7 @@ import {
   twoWorkloadsReason,
   twoWorkloadsAdvice,
 } from '../../../../symptoms/holder-changes.ts';
-import { setInLruMap } from '../../../../runtime/lru.ts';
+import { setInLruMap } from '../../../../general/lru.ts';
 import { messageOf } from '../../../../runtime/errors.ts';
 import { Loop } from '../../../../runtime/loop.ts';
 import { TokenBucket, type RateLimit } from '../../../../runtime/token-bucket.ts';

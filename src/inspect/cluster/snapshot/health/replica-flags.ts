@@ -1,5 +1,5 @@
 /** Reads a replica's flags from the Deployment's template. Pure. */
-import { listAt, objectAt, textAt } from '../../../../core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../../../general/json.ts';
 import type { Deployment, Pod } from '../../../../kube-client/objects.ts';
 import type { ReplicaFlags } from '../../../../webhook/replica/presence.ts';
 

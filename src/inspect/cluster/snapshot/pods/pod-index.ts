@@ -12,7 +12,7 @@ import { containsNodeName, containsPodName, workloadOf } from '../../../../core/
 import { mayBeSharedIdentity, survivesPodRecreation, holderTermOf } from '../../../../core/holder/process.ts';
 import { stampResolutionMs } from '../../../../core/time/time.ts';
 import { addOnNamespace } from '../../../../policy/add-ons.ts';
-import { setInLruMap } from '../../../../runtime/lru.ts';
+import { setInLruMap } from '../../../../general/lru.ts';
 import type { HolderPodClues } from './holder.ts';
 import { toIndexedPod, PodsByWorkloadName, type IndexedPod } from './pod-programs.ts';
 import type { HolderPod } from '../../../../core/locks/durationless-holders.ts';

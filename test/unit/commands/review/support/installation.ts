@@ -31,7 +31,7 @@ import { ownWebhookConfigurationApiPath } from '../../../../support/paths.ts';
 import type { CommandIo } from '../../../../../src/commands/cli/io.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { labelsOf } from '../../../../../src/kube-client/resource.ts';
-import { textAt } from '../../../../../src/core/locks/json.ts';
+import { textAt } from '../../../../../src/general/json.ts';
 import { NotingReplica } from '../../../../support/policy/noting-replica.ts';
 import { fencePolicyNamePrefix } from '../../../../../src/webhook/registration/fence-names.ts';
 

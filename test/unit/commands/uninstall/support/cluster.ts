@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 
 import { uninstall } from '../../../../../src/commands/uninstall/uninstall.ts';
-import { textAt } from '../../../../../src/core/locks/json.ts';
+import { textAt } from '../../../../../src/general/json.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import type { KubeClient, KubeRequest } from '../../../../../src/kube-client/client.ts';
 import { KubeError } from '../../../../../src/kube-client/errors.ts';

@@ -1,7 +1,7 @@
 /** A pod in `guest` logs the name of a lock in `team`, whose holder has renewed it for ten minutes. */
 import { expect, it } from 'vitest';
 import { runDiagnoseCommand } from '../../../../../src/extras/diagnosis/command/diagnose.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { clusterPerTest, type Cluster } from '../../../../support/inspect/cluster.ts';
 import { resultOf } from '../../../../support/commands/io.ts';
 import { orders } from '../../../../support/inspect/leases.ts';

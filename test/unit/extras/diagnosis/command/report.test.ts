@@ -13,7 +13,7 @@ import {
 import { fenceObjects } from '../../../../../src/extras/fences/objects.ts';
 import { suspensionPlace } from '../../../../../src/webhook/judge/suspension.ts';
 import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
-import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { fence } from '../../../../support/extras/fences/fence.ts';
 import { leaseObject, podObject, timeAt } from '../../diagnosis/objects.ts';
 import { orders } from '../../../../support/inspect/leases.ts';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { createKubeClient } from '../../../../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../../../../src/kube-client/login/kubeconfig.ts';
 import { buildDiagnosisReport } from '../../../../../src/extras/diagnosis/command/report.ts';
-import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { newLoss } from '../../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { incidentAnnotation } from '../../../../../src/extras/diagnosis/incidents/incident-record.ts';
 import { unknownLockName } from '../../../../../src/extras/diagnosis/evidence/lock-names.ts';

@@ -4,7 +4,7 @@ import {
   describeWebhookRisk,
   type RenewedLock,
 } from '../../../../../src/extras/diagnosis/findings/other-webhooks.ts';
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 import { lease, orders } from '../../../../support/inspect/leases.ts';
 
 describe('a webhook', () => {

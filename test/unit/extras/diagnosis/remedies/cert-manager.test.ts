@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { emptyEvidence } from '../../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { diagnoseLockLosses } from '../../../../../src/extras/diagnosis/incidents/incident.ts';
 import { readLogAsEvidence } from '../../../../../src/extras/diagnosis/command/log-evidence.ts';
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 
 const folder = new URL('../../../../fixtures/diagnosis/cert-manager/', import.meta.url);
 const { pod, deployment } = JSON.parse(readFileSync(new URL('workload.json', folder), 'utf8')) as Record<

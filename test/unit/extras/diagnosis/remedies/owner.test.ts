@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 import { startMs } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import { expired, flags, settingOf, stepsOf } from './support.ts';
 

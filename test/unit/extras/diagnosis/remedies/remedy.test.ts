@@ -6,7 +6,7 @@ import {
   durationOptions,
   programProfiles,
 } from '../../../../../src/extras/diagnosis/remedies/programs.ts';
-import { jsonValueAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { jsonValueAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { lockPolicyDefinition } from '../../../../../src/policy/api.ts';
 import { diagnosed, klog, startMs } from '../../../../support/extras/diagnosis/diagnosis.ts';
 import { expired, flags, incidentOf, outage, settingOf, stepsOf, textOf, type Case } from './support.ts';

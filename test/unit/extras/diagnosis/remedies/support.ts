@@ -10,7 +10,7 @@ import type {
   CurrentLockInCluster,
   ReleaseSetup,
 } from '../../../../../src/extras/diagnosis/remedies/inputs.ts';
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { leaseObject, type LeaseState } from '../objects.ts';

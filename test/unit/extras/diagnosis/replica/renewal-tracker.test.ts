@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
-import { objectAt } from '../../../../../src/core/locks/json.ts';
+import { objectAt } from '../../../../../src/general/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import type { TrackedLockChange } from '../../../../../src/extras/diagnosis/replica/tracked-lock.ts';
 import { lease, orders, t0, type Written } from '../../../../support/inspect/leases.ts';

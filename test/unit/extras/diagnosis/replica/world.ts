@@ -5,7 +5,7 @@ import { KubeError } from '../../../../../src/kube-client/errors.ts';
 import type { EventContent } from '../../../../../src/kube-client/event.ts';
 import type { Decision } from '../../../../../src/core/decision.ts';
 import type { LockRef, LockWrite } from '../../../../../src/core/lock.ts';
-import { listAt, objectAt } from '../../../../../src/core/locks/json.ts';
+import { listAt, objectAt } from '../../../../../src/general/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import type { Log } from '../../../../../src/webhook/log/logger.ts';
 import { LockLossInvestigator } from '../../../../../src/extras/diagnosis/replica/investigator.ts';

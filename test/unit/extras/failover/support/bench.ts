@@ -15,7 +15,7 @@ import { FailoverController } from '../../../../../src/extras/failover/replica/f
 import type { LockFence } from '../../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../../src/extras/fences/objects.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import type { DeadHolderSettings } from '../../../../../src/policy/policy.ts';
 import { ApiServer, type Caller } from '../../../../simulation/api-server/api-server.ts';

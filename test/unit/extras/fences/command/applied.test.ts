@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runExplainCommand } from '../../../../../src/commands/explain/explain.ts';
 import { runFenceProveCommand } from '../../../../../src/extras/fences/command/prove.ts';
 import { celRejectionOf } from '../../../../../src/inspect/admission/admission-policy.ts';
-import { jsonValueAt, objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { jsonValueAt, objectAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { anchorObjects } from '../../../../../src/webhook/registration/anchors.ts';
 import type { LockFence } from '../../../../../src/extras/fences/api.ts';
 import { fenceObjects } from '../../../../../src/extras/fences/objects.ts';

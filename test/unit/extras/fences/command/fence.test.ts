@@ -15,7 +15,7 @@ import { fence as operator, manifestWith } from '../../../../support/extras/fenc
 import { clusterPerTest, type Cluster } from '../../../../support/inspect/cluster.ts';
 import { testIo } from '../../../../support/commands/io.ts';
 import { admissionCollectionPathOf } from '../../../../support/paths.ts';
-import { listAt, objectAt, textAt } from '../../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../../../../src/general/json.ts';
 import { selectorMatches } from '../../../../../src/policy/selector.ts';
 
 const file = (lock: string): string => `apiVersion: v1

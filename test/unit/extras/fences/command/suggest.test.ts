@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { runFenceSuggestCommand } from '../../../../../src/extras/fences/command/suggest.ts';
-import { listAt } from '../../../../../src/core/locks/json.ts';
+import { listAt } from '../../../../../src/general/json.ts';
 import { lintFenceManifests } from '../../../../../src/extras/fences/lint.ts';
 import { failure, kubeconfigText } from '../../../../support/kube-client/fake-api-server.ts';
 import { startCluster, type Cluster } from '../support/cluster.ts';

@@ -3,7 +3,7 @@ import { beforeEach, expect, it } from 'vitest';
 import type { KubeClient } from '../../../../../src/kube-client/client.ts';
 import { KubeError } from '../../../../../src/kube-client/errors.ts';
 import type { PodRef } from '../../../../../src/core/facts.ts';
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import type { FenceLeases } from '../../../../../src/extras/fences/lease-facts.ts';

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { untilAborted } from '../../../../../src/runtime/ports.ts';
 import { lastAppliedKey } from '../../../../../src/core/last-applied.ts';
-import { objectAt } from '../../../../../src/core/locks/json.ts';
+import { objectAt } from '../../../../../src/general/json.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import type { LockFence } from '../../../../../src/extras/fences/api.ts';
 import { expiredRenewalOf } from '../../../../../src/extras/fences/expressions.ts';

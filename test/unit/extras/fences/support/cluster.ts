@@ -1,5 +1,5 @@
 /** The model of an API server, for tests of fences. */
-import { listAt } from '../../../../../src/core/locks/json.ts';
+import { listAt } from '../../../../../src/general/json.ts';
 import { startFakeApiServer, type Asked } from '../../../../support/kube-client/fake-api-server.ts';
 import { ServedModel } from '../../../../simulation/api-server/http.ts';
 

@@ -1,5 +1,5 @@
 /** Leases as an API server stores them, with stamps. */
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 
 export const microTimeOf = (ms: number): string => new Date(ms).toISOString().replace('Z', '000Z');
 

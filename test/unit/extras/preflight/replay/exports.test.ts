@@ -6,7 +6,7 @@ import { runReplayCommand, type ReplayOptions } from '../../../../../src/extras/
 import { lockEventFilter } from '../../../../../src/extras/audit-logs/audit-filters.ts';
 import { readAuditLogs } from '../../../../../src/extras/audit-logs/audit-log.ts';
 import type { ReplayReport } from '../../../../../src/extras/preflight/replay/replay-report.ts';
-import { jsonValueAt, isObject, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { jsonValueAt, isObject, textAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { mergePatch } from '../../../../../src/core/locks/merge-patch.ts';
 import {
   eventOf,

@@ -1,7 +1,7 @@
 /** Replays of audit logs: writes of real clients, thefts among them, and writes that cannot be checked. */
 import { describe, expect, it } from 'vitest';
 import type { ReplayReport } from '../../../../../src/extras/preflight/replay/replay-report.ts';
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 import { mergePatch } from '../../../../../src/core/locks/merge-patch.ts';
 import { rejectionRecordSchema } from '../../../../../src/webhook/log/record-schema.ts';
 import { recordings } from '../../../../support/recordings.ts';

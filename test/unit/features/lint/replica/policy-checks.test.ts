@@ -9,7 +9,7 @@ import {
   type Requester,
 } from '../../../../../src/core/lock.ts';
 import type { AdmissionRequest } from '../../../../../src/webhook/judge/review.ts';
-import { listAt, textAt } from '../../../../../src/core/locks/json.ts';
+import { listAt, textAt } from '../../../../../src/general/json.ts';
 import { HolderPodResolver } from '../../../../../src/webhook/facts/holders.ts';
 import { LockWatches } from '../../../../../src/webhook/replica/lock-watch.ts';
 import { PolicyWatch } from '../../../../../src/webhook/policies/policies.ts';

@@ -32,7 +32,7 @@ import { found, missing, snapshotWith, forecastsWith } from '../../support/snaps
 import { clusterPerTest, type Cluster as FakeCluster } from '../../../../support/inspect/cluster.ts';
 import { World } from '../../../extras/diagnosis/replica/world.ts';
 import { podObject, timeAt } from '../../../extras/diagnosis/objects.ts';
-import { listAt, objectAt, textAt } from '../../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../../../../src/general/json.ts';
 import { runDiagnoseCommand } from '../../../../../src/extras/diagnosis/command/diagnose.ts';
 import { runExplainCommand } from '../../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../../src/commands/locks/locks.ts';

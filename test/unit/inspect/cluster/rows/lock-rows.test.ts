@@ -13,7 +13,7 @@ import {
 } from '../../../../../src/inspect/cluster/rows/lock-rows.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
-import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../src/general/json.ts';
 import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import { testIo } from '../../../../support/commands/io.ts';
 import { hourMs, lease, orders, t0, type Written } from '../../../../support/inspect/leases.ts';

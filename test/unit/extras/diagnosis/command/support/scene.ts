@@ -1,5 +1,5 @@
 /** Writes the audit log of some pods of one ServiceAccount. Times are seconds after `t0`. */
-import type { JsonObject } from '../../../../../../src/core/locks/json.ts';
+import type { JsonObject } from '../../../../../../src/general/json.ts';
 import { timeAt } from '../../../diagnosis/objects.ts';
 
 // Two pods of a Deployment, and two of its next revision.
