@@ -4,10 +4,8 @@
  * The X.509 library is @peculiar/x509 on WebCrypto. node-forge, the usual choice, has no ECDSA, and generating its RSA key blocks the event
  * loop for 140 ms. A P-256 key takes almost no time to generate, and its handshakes cost the server least.
  */
-// Keep this import first: @peculiar/x509 fails to load unless the polyfill for decorator metadata is loaded before it.
-import 'reflect-metadata';
 import { KeyObject, randomBytes, webcrypto } from 'node:crypto';
-import * as x509 from '@peculiar/x509';
+import * as x509 from './x509.ts';
 import { readCertificate, type Certificate, type CertificateWithKey } from './certificate.ts';
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;

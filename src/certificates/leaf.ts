@@ -1,7 +1,6 @@
 /** Issues the TLS serving certificate of lockwarden's webhook. */
-import 'reflect-metadata';
 import { isIP } from 'node:net';
-import * as x509 from '@peculiar/x509';
+import * as x509 from './x509.ts';
 import { LockwardenError } from '../runtime/errors.ts';
 import {
   generateNamedKeyPair,

@@ -2,13 +2,11 @@
  * Generates the keys and certificates of the embedded control plane: one CA, a serving certificate for the loopback address, a client
  * certificate for the administrator, and the key that signs ServiceAccount tokens.
  */
-import 'reflect-metadata';
-
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import * as x509 from '@peculiar/x509';
+import * as x509 from '../certificates/x509.ts';
 
 import {
   createAuthority,
