@@ -5,7 +5,7 @@
  * loop for 140 ms. A P-256 key takes almost no time to generate, and its handshakes cost the server least.
  */
 import { KeyObject, randomBytes, webcrypto } from 'node:crypto';
-import * as x509 from './x509.ts';
+import { x509, type Extension, type Name, type PublicKey } from './x509.ts';
 import { readCertificate, type Certificate, type CertificateWithKey } from './certificate.ts';
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
@@ -15,8 +15,8 @@ export type ValidityPeriod = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 
 /** The subject or the issuer of a certificate. */
 export interface NamedKeyPair {
-  readonly name: x509.Name | string;
-  readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
+  readonly name: Name | string;
+  readonly publicKey: PublicKey | webcrypto.CryptoKey;
   readonly privateKey: webcrypto.CryptoKey;
   /** The private key in PKCS #8. */
   readonly keyPem: string;
@@ -78,7 +78,7 @@ export async function signCertificate(
   subject: NamedKeyPair,
   issuer: NamedKeyPair,
   { notBeforeMs, notAfterMs }: ValidityPeriod,
-  extensions: readonly x509.Extension[],
+  extensions: readonly Extension[],
 ): Promise<Certificate> {
   const signed = await x509.X509CertificateGenerator.create({
     // SOURCE: RFC 5280, 4.1.2.2 requires a serial number to be unique for its CA, positive, and at most 20 octets long.

@@ -1,6 +1,6 @@
 /** Issues the TLS serving certificate of lockwarden's webhook. */
 import { isIP } from 'node:net';
-import * as x509 from './x509.ts';
+import { x509 } from './x509.ts';
 import { LockwardenError } from '../runtime/errors.ts';
 import {
   generateNamedKeyPair,

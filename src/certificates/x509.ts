@@ -1,7 +1,8 @@
 /**
- * The X.509 library, which fails to load unless the polyfill for decorator metadata is loaded before it. Import it only from here. If
- * several files import the two, the bundler may put them into different chunks, and load those in the other order.
+ * The X.509 library, which fails to load unless the polyfill for decorator metadata is loaded before it. The imports are dynamic, because
+ * the bundler does not keep the order of static ones in a chunk that is loaded later.
  */
-import 'reflect-metadata';
+await import('reflect-metadata');
 
-export * from '@peculiar/x509';
+export const x509 = await import('@peculiar/x509');
+export type { Extension, Name, PublicKey } from '@peculiar/x509';

@@ -6,7 +6,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import * as x509 from '../certificates/x509.ts';
+import { x509, type Extension } from '../certificates/x509.ts';
 
 import {
   createAuthority,
@@ -64,11 +64,7 @@ export async function createCredentials(folder: string): Promise<ControlPlaneCre
   return { authority: files['ca.crt'], admin };
 }
 
-async function issue(
-  authority: CertificateWithKey,
-  name: string,
-  extensions: x509.Extension[],
-): Promise<PemPair> {
+async function issue(authority: CertificateWithKey, name: string, extensions: Extension[]): Promise<PemPair> {
   const subject = await generateNamedKeyPair(name);
   const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
   const usage = new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true);
