@@ -87,10 +87,14 @@ export class Elector {
   readonly #queue: StateMachineEvent[] = [];
   readonly #callbacks = new Set<Promise<void>>();
   #state = initialElectionState;
-  #isRunning = false;
+  #hasStarted = false;
+  /** An event that arrives while another is handled waits in `#queue`. */
   #isDispatching = false;
+  /** The shutdown has begun. */
   #isEnding = false;
+  /** An unexpected error has stopped the state machine, which gets no more events. */
   #hasFailed = false;
+  /** `run()` has settled. */
   #hasReturned = false;
   /** When the state machine last got an event. It dates an end without asking the clock, which may be what has failed. */
   #lastStepMs = 0;
@@ -182,9 +186,9 @@ export class Elector {
    * @throws LockwardenError `UsageInvalid` if this elector has run before, or `signal` is no AbortSignal
    */
   async run(signal: AbortSignal): Promise<ElectionEnd> {
-    requireValidArgument(!this.#isRunning, 'an elector runs once; make another to stand again');
+    requireValidArgument(!this.#hasStarted, 'an elector runs once; make another to stand again');
     requireType('the signal', signal, { ...withMethods('addEventListener'), description: 'an AbortSignal' });
-    this.#isRunning = true;
+    this.#hasStarted = true;
     const onAbort = (): void => this.#stop('stopped');
     signal.addEventListener('abort', onAbort, { once: true });
     try {

@@ -20,7 +20,7 @@ import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { collectedHeapMiB, inspectable } from './support/heap.ts';
 import { ElectorGroup } from './support/pod-elector.ts';
-import { issueToken, publishedBundle, readApi } from './support/read-api.ts';
+import { issueToken, publishedBundle, readApi } from './extras/read-api/reader.ts';
 import {
   onAnyPort,
   runLockwarden,

@@ -27,11 +27,12 @@ import { whileDownIn, type WhileDown } from './while-down.ts';
 const suspendedFenceFault =
   'during a suspension, a fence rejects only if it was printed by an earlier release, or for an installation in another namespace';
 
+/** Gathers what `explain` says about one lock. `clock` is that of its holder, by default as its last renewal shows it. */
 export function explanationInputsIn(
   snapshot: ClusterSnapshot,
   lock: LockRef,
   found: LockWithHolderProcess,
-  readFaults: readonly string[],
+  faultsFromReading: readonly string[],
   clock = found.state && holderClockOf(found.state, theftTargetIn(snapshot, lock).now.min),
 ): ExplanationInputs {
   const { context, own } = snapshot;
@@ -72,7 +73,7 @@ export function explanationInputsIn(
       ...policyFaultsOf(store, lock, presentHolderOf(found, account, clock)),
       ...(fences?.length && isSuspendedIn(own.installation, lock.namespace) ? [suspendedFenceFault] : []),
       ...ignoredLabelsIn(snapshot, lock.namespace).map(({ message }) => message),
-      ...readFaults,
+      ...faultsFromReading,
     ],
     limits: unreadDataOf(snapshot),
   };

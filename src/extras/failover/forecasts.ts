@@ -84,10 +84,10 @@ export function failoverIn(
   const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
   if (needsFacts && !context.hasFacts) return null;
   // A release depends on the holder's containers and fences.
-  const isUnread =
+  const areHolderDetailsUnread =
     context.holderDetails !== undefined &&
     context.holderDetails.get(describeLock(lock))?.report === undefined;
-  if (needsFacts && releasesEarly(effective) && isUnread) return null;
+  if (needsFacts && releasesEarly(effective) && areHolderDetailsUnread) return null;
   // If the holder is alive, the gap until its next renewal is at least the age of its last one.
   const ageMs = snapshot.objects.nowMs - (lastRenewalStamp(state) ?? Infinity) - stampResolutionMs;
   return forecastFailover({
@@ -103,7 +103,10 @@ export function failoverIn(
   });
 }
 
-/** Whether a dead holder's lock would be released early. The `obstacle` says why not, and is null if it would. */
+/**
+ * Whether a dead holder's lock would be released early. The `obstacle` says why not, and is null if it would. A namespace whose stop
+ * was not read is `unknown`.
+ */
 function earlyReleaseIn(
   { own, objects, context }: ClusterSnapshot,
   namespace: string,

@@ -33,10 +33,13 @@ export function candidacyOf(
   if (isRemoteProgram(write) && !isStranger) return 'unknown';
   const isProgram = isServiceAccount(requester);
   const setsHolder = ['create-held', 'acquire', 'takeover'].includes(transition);
+  // A person who only releases or deletes the lock.
   if (!isProgram && !setsHolder) return 'outsider';
   const areHoldersInPods = holders.some(isServiceAccount);
+  // A tool that frees the lock, or hands it to another pod of the holder's workload.
   if (!setsHolder || areOfOneWorkload(wouldBeHolder, holder))
     return areHoldersInPods ? 'outsider' : 'unknown';
+  // A person who writes an identity of their own into the lock.
   return mayBeMadeUpByPerson(write) && (areHoldersInPods || holders.length === 0) ? 'outsider' : 'unknown';
 }
 

@@ -18,11 +18,11 @@ export class NewestLogEntries {
   #kept = new Map<string, Kept>();
   #characters = 0;
   /** The oldest time that survived the last trim. Older entries that arrive later are dropped at once. */
-  #floorMs = -Infinity;
+  #oldestKeptMs = -Infinity;
 
   add(entry: LockLogEntry): void {
     const key = entryKey(entry);
-    if (entry.lastMs < this.#floorMs) this.leftOut += 1;
+    if (entry.lastMs < this.#oldestKeptMs) this.leftOut += 1;
     else if (isBetter(entry, this.#kept.get(key)?.entry)) this.#keep(key, entry);
     if (this.#kept.size >= 2 * keptEntriesMax || this.#characters > keptCharactersMax) this.#trim();
   }
@@ -51,13 +51,16 @@ export class NewestLogEntries {
       if (this.#kept.size === keptEntriesMax || this.#characters > room) break;
       this.#kept.set(key, kept);
       this.#characters += kept.characters;
-      this.#floorMs = kept.entry.lastMs;
+      this.#oldestKeptMs = kept.entry.lastMs;
     }
     this.leftOut += newestFirst.length - this.#kept.size;
   }
 }
 
-/** Whether an entry should replace its duplicate: a line of a log says more than a total from a saved report or the summary. */
+/**
+ * Whether an entry should replace its duplicate. A line of a log says more than a total from a saved report or the summary. A total
+ * replaces another only if it was saved with the changes of holder.
+ */
 function isBetter({ total }: LockLogEntry, kept: LockLogEntry | undefined): boolean {
   if (kept === undefined) return true;
   return kept.total !== undefined && (total === undefined || total.hasChanges);

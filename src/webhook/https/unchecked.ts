@@ -79,6 +79,7 @@ export function answerTooLarge(
     const settings = settingsFor(lock);
     if (settings === null || isExempt(requesterOf(request.userInfo), settings.exempt)) return null;
     if (!Object.values(settings.enforcement).includes('Deny')) return settings;
+    // Some rule could have rejected it, so that it is unchecked counts as a reason to reject.
     return { ...settings, enforcement: { ...settings.enforcement, CouldNotJudge: 'Deny' } };
   });
   return answer.response.allowed ? answer : null;

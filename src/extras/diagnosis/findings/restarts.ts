@@ -47,7 +47,8 @@ export function addRestartLosses(
       (each) => each.lock === lock && each.next?.atMs === acquiredMs,
     );
     const isAcquiredAfterRestart = acquiredMs >= endedMs && acquiredMs - endedMs < returnMaxMs;
-    // If a workload has only one replica, the previous holder must have been an earlier process in the same pod.
+    // If a workload has only one replica, the previous holder must have been an earlier process in the same pod. The lock shows
+    // that loss without a pod, so this adds it again with one, and `mergeLosses` joins the two.
     if (hasPredecessor && isAcquiredAfterRestart && isOnlyReplica(pod, pods))
       evidence.losses.push(newLoss({ ...known, next: { holder, atMs: acquiredMs } }));
   }

@@ -18,7 +18,7 @@ import { objectsWith } from '../../../../tools/render.ts';
 import { startAuditedCluster } from '../../support/cluster.ts';
 import { getText } from '../../support/https.ts';
 import { Applier, kubeconfigOfServiceAccount } from '../../support/manifests.ts';
-import { issueToken, publishedBundle, readApi, type Reply } from '../../support/read-api.ts';
+import { issueToken, publishedBundle, readApi, type Reply } from './reader.ts';
 import { bindClusterRole, nameOf } from '../../support/requests.ts';
 import { grantsOf, unused, usesIn } from '../../support/permissions.ts';
 import {

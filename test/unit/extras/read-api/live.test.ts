@@ -18,7 +18,7 @@ import { emptySummary } from '../../../../src/features/summary/summary.ts';
 import { RecentRejectionsStore } from '../../../../src/webhook/log/recent-rejections.ts';
 import { kubeconfigText } from '../../../support/kube-client/fake-api-server.ts';
 import { startFakeCluster, type FakeCluster } from '../../../support/extras/read-api/read-api-cluster.ts';
-import { recordOf, report } from '../../extras/read-api/replica/support/records.ts';
+import { recordOf, report } from '../../webhook/log/support/reports.ts';
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';
 import { fakeIo, follow, list, run, sources, tempFile } from '../../../support/commands/review.ts';
 import { patience } from '../../../support/patience.ts';

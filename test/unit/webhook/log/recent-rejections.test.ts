@@ -3,7 +3,7 @@ import {
   RecentRejectionsStore,
   type RecentRejectionsFilter,
 } from '../../../../src/webhook/log/recent-rejections.ts';
-import { report } from '../../extras/read-api/replica/support/records.ts';
+import { report } from './support/reports.ts';
 
 const everything: RecentRejectionsFilter = { namespace: null, sinceMs: null, before: null, limit: 100 };
 

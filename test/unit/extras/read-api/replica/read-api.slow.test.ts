@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { readApiLimits } from '../../../../../src/extras/read-api/replica/limits.ts';
 import { countsOf, valueOf } from '../../../../support/webhook/https.ts';
-import { recordOf, report } from './support/records.ts';
+import { recordOf, report } from '../../../webhook/log/support/reports.ts';
 import { startServing, type Reply, type Serving } from '../../../../support/extras/read-api/read-api.ts';
 import { patience } from '../../../../support/patience.ts';
 

@@ -7,7 +7,7 @@ import {
   RejectionStream,
   type RejectionSubscription,
 } from '../../../../../src/extras/read-api/replica/rejection-stream.ts';
-import { recordOf, report } from './support/records.ts';
+import { recordOf, report } from '../../../webhook/log/support/reports.ts';
 import { createContext, t0, type TestContext } from '../../../../support/extras/read-api/read-api.ts';
 
 class Reader extends Writable {

@@ -1,9 +1,9 @@
 /** Calls the read API like a program in the cluster: with a ServiceAccount token and the CA bundle of the webhook configuration. */
 
-import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/general/json.ts';
-import { getText } from './https.ts';
-import { ownWebhookConfigurationApiPath } from '../../support/paths.ts';
+import type { KubeClient } from '../../../../src/kube-client/client.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/general/json.ts';
+import { getText } from '../../support/https.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 
 /** The port of the read API, and its CA as PEM text. */
 export interface ReadApi {

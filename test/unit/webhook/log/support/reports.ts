@@ -1,10 +1,7 @@
 /** Records as replicas make them. */
-import type { RecentRejectionsStore } from '../../../../../../src/webhook/log/recent-rejections.ts';
-import {
-  rejectionRecordSchema,
-  type RejectionRecord,
-} from '../../../../../../src/webhook/log/record-schema.ts';
-import { record } from '../../../../../support/webhook/log-records.ts';
+import type { RecentRejectionsStore } from '../../../../../src/webhook/log/recent-rejections.ts';
+import { rejectionRecordSchema, type RejectionRecord } from '../../../../../src/webhook/log/record-schema.ts';
+import { record } from '../../../../support/webhook/log-records.ts';
 
 /** A record of `namespace`, with a uid of its own. */
 export function recordOf(
