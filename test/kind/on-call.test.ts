@@ -127,7 +127,9 @@ test('the node of a replica is drained without further flags', async () => {
 
 test('a node with a replica and a leader stops: another candidate leads, and thefts stay rejected', async () => {
   const [team] = others;
-  await cluster.kubectl('-n', ownNamespace, 'rollout', 'restart', 'deployment/lockwarden');
+  // The drain has left both replicas on one node. A new one prefers the other.
+  const [moved = ''] = await cluster.replicas();
+  await cluster.kubectl('-n', ownNamespace, 'delete', 'pod', moved, '--wait=false');
   await cluster.untilRolledOut();
   await cluster.untilNoneTerminating();
   const leader = await holderAfterRenewal(cluster, { namespace: team, name });
