@@ -1,13 +1,15 @@
 /**
  * Measures, pads and shortens text by the columns that it takes in a terminal. A Chinese character or an emoji takes two, and an accent
- * none. `--help` and replicas do not import this file, because string-width takes as long to load as `--help` takes in all.
+ * none.
  */
-import stringWidth from 'string-width';
+import { stringWidth } from './string-width.cjs';
 
-const segmenter = new Intl.Segmenter();
+/** Matches a text in which each character takes one column. Most commands print no other, and so need not load the tables of Unicode. */
+const plain = /^[ -~’…]*$/;
+let segmenter: Intl.Segmenter | undefined;
 
 export function textWidth(text: string): number {
-  return stringWidth(text);
+  return plain.test(text) ? text.length : stringWidth(text);
 }
 
 /** Adds spaces to the end of a text, until it takes `width` columns. */
@@ -33,6 +35,7 @@ export function truncateMiddle(text: string, width: number): string {
 
 /** Splits a text into what a reader takes for characters: a letter stays with its accents, and an emoji with its parts. */
 function charactersOf(text: string): readonly string[] {
+  segmenter ??= new Intl.Segmenter();
   return Array.from(segmenter.segment(text), ({ segment }) => segment);
 }
 
