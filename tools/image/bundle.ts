@@ -24,7 +24,9 @@ const chunks: BuildOptions = {
 };
 
 /** A pod's file system is read-only, so this one needs no compile cache. */
-const replicaOnly: BuildOptions = { entryPoints: { lockwarden: 'src/commands/serve/main.ts' } };
+const replicaOnly = (name: string): BuildOptions => ({
+  entryPoints: { [name]: 'src/commands/serve/main.ts' },
+});
 
 /** A single executable holds only one file. */
 const oneFile: BuildOptions = { entryPoints: { lockwarden: 'src/main.ts' }, splitting: false };
@@ -82,16 +84,19 @@ const withoutCommands: Plugin = {
   },
 };
 
-/** Writes `lockwarden.js`, its chunks and their source maps to `folder`. Resolves to esbuild's list of inputs and outputs. */
+/**
+ * Writes `lockwarden.js`, its chunks and their source maps to `folder`. A replica's entry point can have another `name`. Resolves to
+ * esbuild's list of inputs and outputs.
+ */
 export async function bundle(
   folder: string,
-  { isOneFile = false, isReplicaOnly = false } = {},
+  { isOneFile = false, isReplicaOnly = false, name = 'lockwarden' } = {},
 ): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: root,
     ...chunks,
     ...(isOneFile && oneFile),
-    ...(isReplicaOnly && replicaOnly),
+    ...(isReplicaOnly && replicaOnly(name)),
     outdir: folder,
     bundle: true,
     platform: 'node',

@@ -59,6 +59,7 @@ export async function buildProgram(folder: string): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const metafile = await bundle(join(folder, 'bin'));
+  await bundle(join(folder, 'bin'), { isReplicaOnly: true, name: 'replica' });
   writeFileSync(join(folder, 'THIRD_PARTY_LICENSES'), licencesOf(root, metafile));
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest(), null, 2)}\n`);
   writeFileSync(
