@@ -23,6 +23,8 @@ import { printRow, writeResult } from './support/result.ts';
 import { inRounds } from './support/rounds.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'lockwarden-bench-'));
+/** LIMIT: more than usual, because the differences between the forms are no larger than those between two runs. */
+const rounds = 11;
 const leases = '/apis/coordination.k8s.io/v1/namespaces/team/leases';
 const commands: Record<string, readonly string[]> = {
   // `--raw`, because the model has no discovery.
@@ -77,7 +79,7 @@ async function measure([command = '', ...args]: readonly string[]): Promise<obje
 
 try {
   await writeFile(env.KUBECONFIG, kubeconfigText(cluster.server.url, 'team'));
-  const results = await inRounds(commands, measure);
+  const results = await inRounds(commands, measure, rounds);
   await writeResult('commands', { rows: results.map(([name, figures]) => printRow({ name, ...figures })) });
 } finally {
   await cluster.server.close();

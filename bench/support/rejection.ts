@@ -1,4 +1,6 @@
 /** Uses dry runs to wait until a rule is in force. */
+import { randomUUID } from 'node:crypto';
+
 import type { KubeRequest } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/general/json.ts';
 import { pollUntil } from '../../src/runtime/until.ts';
@@ -18,7 +20,7 @@ export async function untilRejected(
   { plural, held, patch }: Violation,
   message: string,
 ): Promise<void> {
-  const name = 'held';
+  const name = `held-${randomUUID()}`;
   await namespace.post(plural, name, held);
   const request: KubeRequest = {
     method: 'PATCH',
