@@ -31,7 +31,16 @@ async function whatRuns(): Promise<'bundle' | 'sources'> {
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'lockwarden checkout-'));
-  for (const name of ['bin', 'src', 'tools', 'package.json', 'tsconfig.json'])
+  for (const name of [
+    'bin',
+    'src',
+    'tools',
+    'manifests',
+    'Dockerfile',
+    'LICENSE',
+    'package.json',
+    'tsconfig.json',
+  ])
     cpSync(join(root, name), inCopy(name), { recursive: true });
   symlinkSync(join(root, 'node_modules'), inCopy('node_modules'));
 });
@@ -44,7 +53,12 @@ beforeEach(async () => {
 
 afterAll(() => rmSync(folder, { recursive: true }));
 
-it.each(['src/core/lock.ts', 'src/extras/live-page/browser/refresh.js', 'tools/image/replacements.ts'])(
+it.each([
+  'src/core/lock.ts',
+  'src/extras/live-page/browser/refresh.js',
+  'tools/image/replacements.ts',
+  'Dockerfile',
+])(
   'an edit of %s ends the bundle, even if the file keeps its size and its time of modification',
   async (path) => {
     const { atime, mtime } = statSync(inCopy(path));
@@ -53,6 +67,17 @@ it.each(['src/core/lock.ts', 'src/extras/live-page/browser/refresh.js', 'tools/i
     expect(await whatRuns()).toBe('sources');
   },
 );
+
+it('the bundle installs the same program as the sources', async () => {
+  const digest = async () => {
+    const { stdout } = await run(process.execPath, ['bin/lockwarden.js', 'install', '--print'], folder);
+    return [...new Set(stdout.match(/lockwarden-program-\w+/g))];
+  };
+  const ofBundle = await digest();
+  rmSync(inCopy('.bundle-checkout'), { recursive: true });
+  expect(ofBundle).toHaveLength(1);
+  expect(await digest()).toEqual(ofBundle);
+});
 
 it('a folder that is swapped for a copy ends the bundle', async () => {
   cpSync(inCopy('src/text'), inCopy('other'), { recursive: true, preserveTimestamps: true });

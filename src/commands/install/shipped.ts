@@ -23,10 +23,13 @@ export function shippedImage(): ShippedImage {
 }
 
 /**
- * Packs this command's program for the replicas. A package holds the bundled program, and a checkout bundles its sources now. @throws
- * LockwardenError `ToolFailed`
+ * Packs this command's program for the replicas. A package holds the bundled program, and so does the bundle of a checkout. A
+ * checkout that runs its sources bundles them now.
+ *
+ * @throws LockwardenError `ToolFailed`
  */
 export function shippedProgram(): Program {
+  if (existsSync(join(import.meta.dirname, 'runtime.json'))) return programIn(import.meta.dirname);
   const bundler = packageFilePath('tools/package/replica.ts');
   if (!existsSync(bundler)) return programIn(packageFilePath('dist'));
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockwarden-'));
