@@ -98,8 +98,8 @@ describe('the program of the image', () => {
   it('is a few megabytes, and can be read by everybody', async () => {
     const paths = globSync('**/*', { cwd: folder });
     const stats = await Promise.all(paths.map((path) => stat(join(folder, path))));
-    // LIMIT: 8 MiB as measured, 3 of them maps to the sources; the generated models of client-node alone would be 5.
-    expect(stats.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(10 * 1024 * 1024);
+    // LIMIT: 13 MiB as measured, with two bundles and their maps to the sources; the generated models of client-node alone would be 5.
+    expect(stats.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(15 * 1024 * 1024);
     for (const each of stats) expect(each.mode & 0o777).toBe(each.isDirectory() ? 0o755 : 0o644);
   });
 
@@ -121,11 +121,11 @@ describe('the program of the image', () => {
     };
     const names = components.map(({ name }) => name);
     expect(metadata.component.name).toBe('lockwarden');
-    expect(names).toEqual(expect.arrayContaining(['@kubernetes/client-node', 'express', 'pino', 'zod']));
+    expect(names).toEqual(expect.arrayContaining(['@kubernetes/client-node', 'router', 'pino', 'zod']));
     for (const name of ['esbuild', 'typescript', 'vitest', 'undici']) expect(names).not.toContain(name);
     expect(names.filter((name) => /^node-|^@lockwarden/.test(name))).toEqual([]);
     const licences = await readFile(join(folder, 'THIRD_PARTY_LICENSES'), 'utf8');
-    for (const name of ['@kubernetes/client-node', 'express', 'pino', 'zod']) {
+    for (const name of ['@kubernetes/client-node', 'router', 'pino', 'zod']) {
       expect(licences).toMatch(new RegExp(`^${name} \\d\\S+ \\(.+\\)$`, 'm'));
     }
     expect(licences).toContain('Permission is hereby granted');
@@ -145,7 +145,7 @@ describe('the program in the Secrets', () => {
     const code = Buffer.concat(program.parts.map(({ content }) => content)).toString();
     const words = ['PrematureTakeover', 'micromamba', 'lockwarden-program-'];
     expect(words.filter((word) => code.includes(word))).toEqual(['PrematureTakeover']);
-    expect((JSON.parse(code) as Record<string, string>)['THIRD_PARTY_LICENSES']).toMatch(/^express \d/m);
+    expect((JSON.parse(code) as Record<string, string>)['THIRD_PARTY_LICENSES']).toMatch(/^router \d/m);
   });
 });
 

@@ -90,7 +90,7 @@ const withoutCommands: Plugin = {
  */
 export async function bundle(
   folder: string,
-  { isOneFile = false, isReplicaOnly = false, name = 'lockwarden' } = {},
+  { isOneFile = false, isReplicaOnly = false, name = 'lockwarden', hasMaps = true } = {},
 ): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: root,
@@ -108,7 +108,7 @@ export async function bundle(
     minifyWhitespace: true,
     // Node prints the whole line of an uncaught error.
     lineLimit: 200,
-    sourcemap: 'linked',
+    sourcemap: hasMaps && 'linked',
     sourcesContent: false,
     // licences.ts collects the full licence texts instead.
     legalComments: 'none',

@@ -7,7 +7,8 @@ import { entrypointOf, environmentOf, ownDockerfile, pinnedBase } from '../image
 import { licencesOf } from '../image/licences.ts';
 
 export async function buildReplica(folder: string): Promise<void> {
-  const metafile = await bundle(join(folder, 'replica'), { isReplicaOnly: true });
+  // The Secrets have no source maps. With them, the names of the chunks would depend on the folder, and so would the digest.
+  const metafile = await bundle(join(folder, 'replica'), { isReplicaOnly: true, hasMaps: false });
   writeFileSync(join(folder, 'replica/THIRD_PARTY_LICENSES'), licencesOf(root, metafile));
   const dockerfile = ownDockerfile();
   const runtime: Runtime = {
