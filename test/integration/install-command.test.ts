@@ -389,128 +389,133 @@ kubectl(...${JSON.stringify([cluster, ['create', '--validate=false'], [review]])
     expect(left).toMatch(/lockfences.*prioritylevelconfiguration\S*\/lockwarden/s);
   });
 
-  test('adds, keeps and removes the policies for kube-system, and warns of one that ignores audit-only', async () => {
-    const policies = () => kubectl('get clusterlockpolicies -o=jsonpath={.items[*].metadata.name}');
-    const leftOut = () =>
-      kubectl(
-        'get validatingadmissionpolicybinding lockwarden-stand-in -o=jsonpath={..matchExpressions[0].values}',
+  describe('with components and images', { tags: 'trial' }, () => {
+    test('adds, keeps and removes the policies for kube-system, and warns of one that ignores audit-only', async () => {
+      const policies = () => kubectl('get clusterlockpolicies -o=jsonpath={.items[*].metadata.name}');
+      const leftOut = () =>
+        kubectl(
+          'get validatingadmissionpolicybinding lockwarden-stand-in -o=jsonpath={..matchExpressions[0].values}',
+        );
+      expect(leftOut()).toBe('["kube-node-lease","kube-system"]');
+      kubectl('apply -f -', read('policies/control-plane-guard/policy.yaml'));
+      expect(await install()).toContain('Stand-in: also for kube-system');
+      expect(leftOut()).toBe('["kube-node-lease"]');
+      expect(await install({ auditOnly: true, component: ['add-ons'] })).toContain(
+        'control plane are still rejected',
       );
-    expect(leftOut()).toBe('["kube-node-lease","kube-system"]');
-    kubectl('apply -f -', read('policies/control-plane-guard/policy.yaml'));
-    expect(await install()).toContain('Stand-in: also for kube-system');
-    expect(leftOut()).toBe('["kube-node-lease"]');
-    expect(await install({ auditOnly: true, component: ['add-ons'] })).toContain(
-      'control plane are still rejected',
-    );
-    expect(await install({ component: ['kube-system'] })).not.toContain('overrides');
-    expect(policies()).toBe('add-ons control-plane-guard');
-    kubectl(
-      'patch clusterlockpolicy control-plane-guard --type=merge -p {"spec":{"match":{"names":["own"]}}}',
-    );
-    expect(await install({ auditOnly: false, removeComponent: ['add-ons', 'monitoring'] })).toContain(
-      'Components: ha, kube-system\n',
-    );
-    expect(kubectl('get clusterlockpolicy control-plane-guard -o=jsonpath={.spec.match.names}')).toBe(
-      '["own"]',
-    );
-    expect(policies()).toBe('control-plane-guard');
-  });
+      expect(await install({ component: ['kube-system'] })).not.toContain('overrides');
+      expect(policies()).toBe('add-ons control-plane-guard');
+      kubectl(
+        'patch clusterlockpolicy control-plane-guard --type=merge -p {"spec":{"match":{"names":["own"]}}}',
+      );
+      expect(await install({ auditOnly: false, removeComponent: ['add-ons', 'monitoring'] })).toContain(
+        'Components: ha, kube-system\n',
+      );
+      expect(kubectl('get clusterlockpolicy control-plane-guard -o=jsonpath={.spec.match.names}')).toBe(
+        '["own"]',
+      );
+      expect(policies()).toBe('control-plane-guard');
+    });
 
-  test('restores the policy of a component after the CRDs were deleted', async () => {
-    kubectl('delete validatingadmissionpolicybindings -l app.kubernetes.io/component=keep-policies');
-    await vi.waitFor(() => kubectl('delete crds -l app.kubernetes.io/part-of=lockwarden'), 30_000);
-    expect(await install()).toContain('Restoring the policy of the component kube-system');
-    expect(kubectl('get clusterlockpolicies -o=jsonpath={.items[*].metadata.name}')).toBe(
-      'control-plane-guard',
-    );
-  });
+    test('restores the policy of a component after the CRDs were deleted', async () => {
+      kubectl('delete validatingadmissionpolicybindings -l app.kubernetes.io/component=keep-policies');
+      await vi.waitFor(() => kubectl('delete crds -l app.kubernetes.io/part-of=lockwarden'), 30_000);
+      expect(await install()).toContain('Restoring the policy of the component kube-system');
+      expect(kubectl('get clusterlockpolicies -o=jsonpath={.items[*].metadata.name}')).toBe(
+        'control-plane-guard',
+      );
+    });
 
-  test('fits the budget to kept replicas, whoever has applied it', async () => {
-    const budget = () =>
-      kubectl('get pdb lockwarden -o=jsonpath={.spec.minAvailable},{.spec.maxUnavailable}');
-    kubectl('delete pdb lockwarden');
-    kubectl(
-      'apply --server-side -f -',
-      read('manifests/base/pod-disruption-budget.yaml').replace('lockwarden-system', namespace),
-    );
-    await install();
-    expect(budget()).toBe('2,');
-    kubectl('scale deployment lockwarden --replicas=1');
-    expect(await install()).toContain('only 1 replica can run');
-    expect(budget()).toBe(',1');
-  });
+    test('fits the budget to kept replicas, whoever has applied it', async () => {
+      const budget = () =>
+        kubectl('get pdb lockwarden -o=jsonpath={.spec.minAvailable},{.spec.maxUnavailable}');
+      kubectl('delete pdb lockwarden');
+      kubectl(
+        'apply --server-side -f -',
+        read('manifests/base/pod-disruption-budget.yaml').replace('lockwarden-system', namespace),
+      );
+      await install();
+      expect(budget()).toBe('2,');
+      kubectl('scale deployment lockwarden --replicas=1');
+      expect(await install()).toContain('only 1 replica can run');
+      expect(budget()).toBe(',1');
+    });
 
-  test('changes to an image and keeps it, and removes the program once no ReplicaSet needs it', async () => {
-    const { spec } = await deployment();
-    const old = {
-      apiVersion: 'apps/v1',
-      kind: 'ReplicaSet',
-      metadata: { name: 'old' },
-      spec: { selector: spec!.selector, template: spec!.template },
-    };
-    kubectl('create -f -', JSON.stringify(old));
-    const before = programSecrets();
-    await install({ image: 'own.example/lockwarden:1' });
-    expect(programSecrets()).toEqual(before);
-    kubectl('delete replicaset old');
-    expect(await install()).toContain('own.example/lockwarden:1, which stays');
-    expect(programSecrets()).toEqual([]);
-    const { containers, initContainers, volumes } = await podOf();
-    expect([containers![0]!.image, containers![0]!.command, initContainers, volumes]).toEqual([
-      'own.example/lockwarden:1',
-      undefined,
-      undefined,
-      undefined,
-    ]);
-  });
+    test('changes to an image and keeps it, and removes the program once no ReplicaSet needs it', async () => {
+      const { spec } = await deployment();
+      const old = {
+        apiVersion: 'apps/v1',
+        kind: 'ReplicaSet',
+        metadata: { name: 'old' },
+        spec: { selector: spec!.selector, template: spec!.template },
+      };
+      kubectl('create -f -', JSON.stringify(old));
+      const before = programSecrets();
+      await install({ image: 'own.example/lockwarden:1' });
+      expect(programSecrets()).toEqual(before);
+      kubectl('delete replicaset old');
+      expect(await install()).toContain('own.example/lockwarden:1, which stays');
+      expect(programSecrets()).toEqual([]);
+      const { containers, initContainers, volumes } = await podOf();
+      expect([containers![0]!.image, containers![0]!.command, initContainers, volumes]).toEqual([
+        'own.example/lockwarden:1',
+        undefined,
+        undefined,
+        undefined,
+      ]);
+    });
 
-  test.each([
-    ['Helm', 'meta.helm.sh/release-name'],
-    ['Argo CD', 'argocd.argoproj.io/tracking-id'],
-    ['Flux', 'kustomize.toolkit.fluxcd.io/name'],
-  ])('leaves an installation by %s alone', async (tool, key) => {
-    kubectl(`annotate deployment lockwarden ${key}=platform`);
-    const before = await deployment();
-    await expect(install({ nodeImage: true })).rejects.toThrow(
-      `${tool} manages lockwarden in \`guard\`, so nothing was changed`,
-    );
-    expect([await deployment(), programSecrets()]).toEqual([before, []]);
-    kubectl(`annotate deployment lockwarden ${key}-`);
-  });
+    test.each([
+      ['Helm', 'meta.helm.sh/release-name'],
+      ['Argo CD', 'argocd.argoproj.io/tracking-id'],
+      ['Flux', 'kustomize.toolkit.fluxcd.io/name'],
+    ])('leaves an installation by %s alone', async (tool, key) => {
+      kubectl(`annotate deployment lockwarden ${key}=platform`);
+      const before = await deployment();
+      await expect(install({ nodeImage: true })).rejects.toThrow(
+        `${tool} manages lockwarden in \`guard\`, so nothing was changed`,
+      );
+      expect([await deployment(), programSecrets()]).toEqual([before, []]);
+      kubectl(`annotate deployment lockwarden ${key}-`);
+    });
 
-  test('keeps the components and the image of printed manifests after the Deployment was deleted', async () => {
-    const component = ['add-ons', 'ha', 'leases-only'];
-    const { nodeImage } = first;
-    kubectl('apply -f -', await install({ print: true, findsOwnNamespace: false, component, nodeImage }));
-    kubectl('delete deployment lockwarden');
-    const text = await install();
-    expect(text).toContain('Components: add-ons, ha, leases-only\n');
-    expect(text).toContain(`Image: ${nodeImage},`);
-    expect(text).not.toContain('permissions');
-  });
+    test('keeps the components and the image of printed manifests after the Deployment was deleted', async () => {
+      const component = ['add-ons', 'ha', 'leases-only'];
+      const { nodeImage } = first;
+      kubectl('apply -f -', await install({ print: true, findsOwnNamespace: false, component, nodeImage }));
+      kubectl('delete deployment lockwarden');
+      const text = await install();
+      expect(text).toContain('Components: add-ons, ha, leases-only\n');
+      expect(text).toContain(`Image: ${nodeImage},`);
+      expect(text).not.toContain('permissions');
+    });
 
-  test('ends the declaration of a removed component that kubectl has no record of', async () => {
-    kubectl('annotate clusterrolebinding lockwarden kubectl.kubernetes.io/last-applied-configuration-');
-    await install({ removeComponent: ['ha'] });
-    expect(await install()).toContain('Components: add-ons, leases-only\n');
-  });
+    test('ends the declaration of a removed component that kubectl has no record of', async () => {
+      kubectl('annotate clusterrolebinding lockwarden kubectl.kubernetes.io/last-applied-configuration-');
+      await install({ removeComponent: ['ha'] });
+      expect(await install()).toContain('Components: add-ons, leases-only\n');
+    });
 
-  test('asks once for components that are not declared, and keeps the edits of their policies', async () => {
-    kubectl('patch clusterrolebinding lockwarden --type=merge -p {"metadata":{"annotations":null}}');
-    kubectl('patch clusterlockpolicy add-ons --type=merge -p {"spec":{"match":{"namespaces":["own"]}}}');
-    const before = await deployment();
-    await expect(install()).rejects.toThrow('does not declare its components, so nothing was changed');
-    expect(await deployment()).toEqual(before);
-    const text = await install({ component: ['add-ons', 'leases-only'], removeComponent: ['cert-manager'] });
-    expect(text).not.toContain('permissions');
-    expect(await install()).toContain('Components: add-ons, leases-only\n');
-    expect(kubectl('get clusterlockpolicy add-ons -o=jsonpath={.spec.match.namespaces}')).toBe('["own"]');
-  });
+    test('asks once for components that are not declared, and keeps the edits of their policies', async () => {
+      kubectl('patch clusterrolebinding lockwarden --type=merge -p {"metadata":{"annotations":null}}');
+      kubectl('patch clusterlockpolicy add-ons --type=merge -p {"spec":{"match":{"namespaces":["own"]}}}');
+      const before = await deployment();
+      await expect(install()).rejects.toThrow('does not declare its components, so nothing was changed');
+      expect(await deployment()).toEqual(before);
+      const text = await install({
+        component: ['add-ons', 'leases-only'],
+        removeComponent: ['cert-manager'],
+      });
+      expect(text).not.toContain('permissions');
+      expect(await install()).toContain('Components: add-ons, leases-only\n');
+      expect(kubectl('get clusterlockpolicy add-ons -o=jsonpath={.spec.match.namespaces}')).toBe('["own"]');
+    });
 
-  test('says which permissions it adds before it applies them', async () => {
-    expect(await install({ removeComponent: ['leases-only'] })).toMatch(
-      /list and watch on configmaps in the whole cluster\n.*Applying/s,
-    );
-    expect(await install()).not.toContain('permissions');
+    test('says which permissions it adds before it applies them', async () => {
+      expect(await install({ removeComponent: ['leases-only'] })).toMatch(
+        /list and watch on configmaps in the whole cluster\n.*Applying/s,
+      );
+      expect(await install()).not.toContain('permissions');
+    });
   });
 });

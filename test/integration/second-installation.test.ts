@@ -1,4 +1,5 @@
 /** An installation after one that was removed with its anchor. Before Kubernetes 1.38, the API server's view of Leases is then frozen. */
+// @module-tag trial
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';

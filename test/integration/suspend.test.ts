@@ -203,10 +203,14 @@ test('suspend -n works while all replicas are dead, and a new replica ends it wh
   );
 
   await installation.replicas.start(1);
+  // A theft before the RoleBinding is gone would pass although the time is over, and be reported as a bypass for ten minutes.
+  await installation.shell(
+    'kubectl -n lockwarden-system wait rolebinding/lockwarden-suspended.closed --for=delete --timeout=2m',
+  );
+  await replica().untilLine('canary proven');
   await installation.untilRejected('closed', closed, 'PrematureTakeover');
   expect(await installation.steal('open', open)).toBeNull();
   await installation.shell('kubectl delete lease --all -n open');
-  await replica().untilLine('canary proven');
   expect(await installation.lockwarden('resume', '-n', 'open')).toMatchObject({ code: 0 });
 });
 

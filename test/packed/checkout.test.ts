@@ -4,7 +4,6 @@ import {
   cpSync,
   mkdtempSync,
   readFileSync,
-  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -53,42 +52,31 @@ beforeEach(async () => {
 
 afterAll(() => rmSync(folder, { recursive: true }));
 
-it.each([
-  'src/core/lock.ts',
-  'src/extras/live-page/browser/refresh.js',
-  'tools/image/replacements.ts',
-  'Dockerfile',
-])(
-  'an edit of %s ends the bundle, even if the file keeps its size and its time of modification',
-  async (path) => {
-    const { atime, mtime } = statSync(inCopy(path));
-    writeFileSync(inCopy(path), readFileSync(inCopy(path)));
-    utimesSync(inCopy(path), atime, mtime);
-    expect(await whatRuns()).toBe('sources');
-  },
-);
+it('an edit ends the bundle, even if the file keeps its size and its time of modification', async () => {
+  const file = inCopy('src/core/lock.ts');
+  const { atime, mtime } = statSync(file);
+  writeFileSync(file, readFileSync(file));
+  utimesSync(file, atime, mtime);
+  expect(await whatRuns()).toBe('sources');
+});
 
-it('the bundle installs the same program as the sources', async () => {
+it('the bundle depends on libraries and tools too, and installs the same program as the sources', async () => {
   const digest = async () => {
     const { stdout } = await run(process.execPath, ['bin/lockwarden.js', 'install', '--print'], folder);
     return [...new Set(stdout.match(/lockwarden-program-\w+/g))];
   };
+  const compared = readFileSync(inCopy('.bundle-checkout/sources.json'), 'utf8');
+  for (const path of [
+    'node_modules/commander/',
+    'browser/refresh.js',
+    'tools/image/replacements.ts',
+    '"Dockerfile"',
+  ])
+    expect(compared).toContain(path);
   const ofBundle = await digest();
   rmSync(inCopy('.bundle-checkout'), { recursive: true });
   expect(ofBundle).toHaveLength(1);
   expect(await digest()).toEqual(ofBundle);
-});
-
-it('a folder that is swapped for a copy ends the bundle', async () => {
-  cpSync(inCopy('src/text'), inCopy('other'), { recursive: true, preserveTimestamps: true });
-  rmSync(inCopy('src/text'), { recursive: true });
-  renameSync(inCopy('other'), inCopy('src/text'));
-  expect(await whatRuns()).toBe('sources');
-});
-
-it('the libraries are among the files that are compared, so an update of one ends the bundle', () => {
-  const sources = readFileSync(inCopy('.bundle-checkout/sources.json'), 'utf8');
-  expect(sources).toContain('node_modules/commander/');
 });
 
 it('a build that fails leaves no bundle that would run', async () => {

@@ -318,7 +318,7 @@ describe('lockwarden start', () => {
     expect(await readdir(decoy.env['TMPDIR'] ?? '')).toEqual([]);
   });
 
-  it('repeats the step in which its API server has stalled', async () => {
+  it('repeats the step in which its API server has stalled', { tags: 'trial' }, async () => {
     await using demo = startServe({ command: 'start', args: ['--once'], env: decoy.env });
     await vi.waitFor(() => expect(demo.output).toMatch(/^1\./m), patience);
     await stallApiServerOf(demo);
