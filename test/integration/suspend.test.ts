@@ -174,7 +174,10 @@ test('suspend -n stops a policy that fails closed and a fence, each in its names
     stdout: expect.stringContaining('2 namespaces are suspended') as string,
   });
   for (const namespace of ['closed', oldLeader.name])
-    expect(await installation.lockwarden('resume', '-n', namespace)).toMatchObject({ code: 0 });
+    expect(await installation.lockwarden('resume', '-n', namespace)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining(`Only the locks of ${namespace} are counted.`) as unknown,
+    });
   expect(await installation.steal('closed', closed)).toContain('PrematureTakeover');
   expect(await work(oldLeader)).toContain('NotTheHolder');
 });

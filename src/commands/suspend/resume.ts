@@ -63,6 +63,8 @@ async function proveProtection(scope: ReadScope, resumption: Resumption, io: Com
   const { headline, next } = status.summary;
   const isUnproven = missing !== null && (status.called || status.protection.isEnforced) && !staysSuspended;
   say(io, isUnproven ? `Protection is not proven: gave up waiting for ${missing}.` : headline);
+  if (target.namespace !== undefined && !isUnproven)
+    say(io, `Only the locks of ${target.namespace} are counted.`);
   if (!wasSuspended) say(io, `There was no suspension of ${target.namespace ?? 'the whole cluster'} to end.`);
   say(io, isUnproven ? `To look again: ${shellStep`lockwarden status ${forTeam}`}` : next);
   return missing === null && status.state !== 'NotInstalled' ? 0 : 1;

@@ -33,11 +33,12 @@ it.each<[JsonObject, boolean]>([
   );
 });
 
-it('such a policy changes neither the headline, the next step nor the exit code', async () => {
+it('such a policy is the next step, but changes neither the headline nor the exit code', async () => {
   const unscoped = await statusWith({}, 'table');
   const scoped = await statusWith({ match: { namespaces: ['*'] } }, 'table');
   const section = /^No scope +clusterlockpolicy\/p .*\n(?: .*\n)+/m;
   expect(unscoped.text).toMatch(section);
-  expect(unscoped.text.replace(section, '')).toBe(scoped.text);
+  const step = 'Give each policy above a scope, so that it can be restored.';
+  expect(unscoped.text.replace(section, '')).toBe(scoped.text.replace('Nothing needs to be done.', step));
   expect(unscoped.exitCode).toBe(0);
 });
