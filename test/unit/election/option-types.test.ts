@@ -22,6 +22,7 @@ it.each<[string, () => unknown]>([
   ['onStartedLeading must be a function, but got undefined', () => elector({ onStartedLeading: undefined })],
   ['onStoppedLeading must be a function, but got undefined', () => elector({ onStoppedLeading: undefined })],
   ['lock must be the result of leaseLock()', () => elector({ lock: ofLock })],
+  ['lock must be the result of leaseLock()', () => elector({ lock: undefined })],
   ['log must be an object with info(), warn(), error()', () => elector({ log: console.log })],
   ['the options must be an object, but got undefined', () => new Elector(undefined as never)],
   ['name must be a string, but got undefined', () => lock({ name: undefined })],
