@@ -76,7 +76,9 @@ describe('lockwarden complete', () => {
       LOCKWARDEN_STAND_IN: 'SECRET',
     };
     const importing = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`];
-    const { stdout, stderr } = await node([...importing, program, 'complete', '--', 'serve', '--'], env);
+    // The launcher runs the bundle while that is current, and a bundle imports no package by its name.
+    const sources = join(root, 'src/main.ts');
+    const { stdout, stderr } = await node([...importing, sources, 'complete', '--', 'serve', '--'], env);
     expect(stdout).toMatch(/^--kubeconfig\t/);
     expect(stdout).not.toContain('SECRET');
     const loaded = String(stderr).trim().split('\n');
