@@ -161,7 +161,10 @@ const fences = (test: Matcher) => [
   group(kube.admissionPolicies, test),
 ];
 
-const crds = group(crdResource, named(...Object.values(policyKinds).map((each) => crdPlace(each).name)));
+export const crds = group(
+  crdResource,
+  named(...Object.values(policyKinds).map((each) => crdPlace(each).name)),
+);
 
 /** The admission policies that match nothing, but keep API servers watching Leases. They are never deleted. */
 export const anchors = group(kube.admissionPolicies, named(anchorName, fenceAnchorName));

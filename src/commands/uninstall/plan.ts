@@ -11,6 +11,7 @@ import { findGroup, findStep, type FoundObject } from './find.ts';
 import { ownLabelsOf, reasonToKeep } from './namespace.ts';
 import {
   anchors,
+  crds,
   handAppliedFences,
   managedOnCallRole,
   uninstallSteps,
@@ -43,6 +44,7 @@ export interface UninstallPlan {
   readonly onCallOwner: Owner | null;
   readonly handAppliedFences: readonly string[];
   readonly anchors: readonly string[];
+  readonly hasCrds: boolean;
 }
 
 /**
@@ -68,6 +70,7 @@ export async function readPlan(
     onCallOwner: ownerOf(onCallRole),
     handAppliedFences: (await findGroup(client, handAppliedFences)).map(({ name }) => name),
     anchors: (await findGroup(client, anchors)).map(({ name }) => name),
+    hasCrds: (await findGroup(client, crds)).length > 0,
   };
 }
 

@@ -25,8 +25,8 @@ function describeDeletedOfNamespace({ name, keptBecause, labels }: PlannedNamesp
 function describeKept(plan: UninstallPlan): readonly string[] {
   const { deletesPolicies, policies, handAppliedFences, onCallOwner, anchors } = plan;
   const users = [
-    policies.length > 0 &&
-      `${someOf(policies)}, without effect until the next installation (--delete-policies deletes them)`,
+    policies.length > 0 && `${someOf(policies)}, without effect until the next installation`,
+    plan.hasCrds && 'lockwarden’s CRDs (--delete-policies deletes them, with all policies)',
     handAppliedFences.length > 0 &&
       `fences that were applied by hand, and go on rejecting late writes: ${someOf(handAppliedFences)}`,
   ];

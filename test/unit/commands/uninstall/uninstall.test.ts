@@ -33,6 +33,7 @@ describe('an installation with every component', () => {
     expect(cluster.keys).toEqual(remains);
     expect(code).toBe(0);
     expect(text).toContain('ClusterLockPolicy control-plane-guard, without effect');
+    expect(text).toMatch(/It keeps:[^]*lockwarden’s CRDs \(--delete-policies/u);
     expect(await cluster.uninstall()).toEqual({
       code: 0,
       text: expect.stringContaining('is not installed') as string,
