@@ -14,7 +14,7 @@ import { reinstallAdvice } from '../../text/print/reinstall.ts';
 /** Advice for each reason why an attempt can fail. */
 export const canaryRemedies = {
   allowed:
-    'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`',
+    'the API server let the attempt pass without asking lockwarden, or without its answer in time; if this lasts, look at the ValidatingWebhookConfiguration `lockwarden`',
   untrusted:
     'the API server does not trust the certificate that answers; look at the caBundle of the ValidatingWebhookConfiguration `lockwarden`, and at who else may answer at its address',
   noClientCertificate:
