@@ -9,6 +9,8 @@ export default defineConfig({
     setupFiles: ['test/support/cut-off.ts', 'tools/with-extras.ts'],
     globalSetup: ['test/support/bundle-setup.ts'],
     reporters: ['verbose'],
+    // The files build the same programs.
+    fileParallelism: false,
     // LIMIT: elections mostly wait, but each may have three JVMs.
     maxConcurrency: 6,
     testTimeout: 600_000,

@@ -5,7 +5,7 @@ import { kindOfResource } from '../../src/core/lock.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
 import { lockRecordOf } from '../../src/core/time/stamps.ts';
 import { Namespace } from '../support/kube-client/cluster.ts';
-import { createTeam, startProtectedCluster, stopCluster, type ProtectedCluster } from './cluster.ts';
+import { createTeam, protect, startCluster, stopCluster, type ProtectedCluster } from './cluster.ts';
 import { Election, lockName, times } from './election.ts';
 import {
   crash,
@@ -18,39 +18,14 @@ import {
 } from './incidents.ts';
 import { buildPrograms, type Client, type Program } from './programs.ts';
 import { untilPresentAndRenewed, type Scene } from './scene.ts';
-
-/** The keys are client-go's names. */
-const resourcesOf = {
-  leases: ['leases'],
-  configmaps: ['configmaps'],
-  endpoints: ['endpoints'],
-  configmapsleases: ['leases', 'configmaps'],
-  endpointsleases: ['leases', 'endpoints'],
-} as const;
-type LockType = keyof typeof resourcesOf;
-
-const variants: [Client, LockType][] = [
-  ['client-go', 'leases'],
-  ['fabric8', 'leases'],
-  ['official Java', 'leases'],
-  ['Java as Spring', 'configmaps'],
-  ['Python', 'leases'],
-  ['old client-go', 'configmaps'],
-  ['fabric8', 'configmaps'],
-  ['official Java', 'configmaps'],
-  ['Python', 'configmaps'],
-  ['old client-go', 'endpoints'],
-  ['official Java', 'endpoints'],
-  ['old client-go', 'configmapsleases'],
-  ['old client-go', 'endpointsleases'],
-];
+import { resourcesOf, variants, type LockType } from './variants.ts';
 
 let programs: Record<Client, Program>;
 let cluster: ProtectedCluster;
 
 beforeAll(async () => {
   programs = await buildPrograms();
-  cluster = await startProtectedCluster();
+  cluster = await protect(await startCluster());
   return () => stopCluster(cluster);
 });
 

@@ -28,9 +28,13 @@ const manifests = [
   ...files('manifests/components/failover/*.yaml').filter((path) => !path.endsWith('/kustomization.yaml')),
 ];
 
-export async function startProtectedCluster(): Promise<ProtectedCluster> {
+export async function startCluster(): Promise<Cluster> {
   const controlPlane = await startControlPlane({ binaries: await ensureControlPlaneBinaries(), audit: true });
-  const client = clientFor(controlPlane.kubeconfig);
+  return { controlPlane, client: clientFor(controlPlane.kubeconfig) };
+}
+
+/** Installs lockwarden, and starts a replica. */
+export async function protect({ controlPlane, client }: Cluster): Promise<ProtectedCluster> {
   const applier = new Applier(client);
   for (const object of manifests.flatMap((path) => objectsIn(read(path)))) await applier.apply(object);
   const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);

@@ -9,7 +9,7 @@ import { deleteLock, release, reportEnd, steal, untilPresentAndRenewed, type Sce
 export type Incident = (scene: Scene) => Promise<string>;
 
 /** LIMIT: with their jitter, the clients try again after at most 2.2 retry periods. */
-const attemptMs = 3 * times.retryPeriodMs;
+export const attemptMs = 3 * times.retryPeriodMs;
 /** LIMIT: a killed leader's lease lasts at least this long, because it was renewed at the leader's last attempt. */
 const leaseLeftMs = times.leaseDurationMs - attemptMs;
 

@@ -6,7 +6,8 @@ import type { CandidateOptions } from '../../src/sandbox/candidate-process.ts';
 import { runCommand } from '../../src/sandbox/run-command.ts';
 import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 
-export type Program = Required<Pick<CandidateOptions, 'binary' | 'command'>>;
+export type Program = Required<Pick<CandidateOptions, 'binary' | 'command'>> &
+  Pick<CandidateOptions, 'releaseOnCancel'>;
 export type Client =
   | 'client-go'
   | 'old client-go'

@@ -12,6 +12,10 @@ record Flags(String[] args) {
         .substring(prefix.length());
   }
 
+  boolean isSet(String name) {
+    return Boolean.parseBoolean(text(name));
+  }
+
   Duration duration(String name) {
     return Duration.ofMillis(Long.parseLong(text(name).replace("ms", "")));
   }

@@ -8,6 +8,8 @@ import (
 	"flag"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -43,7 +45,9 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	leaderelection.RunOrDie(context.Background(), leaderelection.LeaderElectionConfig{
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
 		Lock:            lock,
 		LeaseDuration:   *leaseDuration,
 		RenewDeadline:   *renewDeadline,

@@ -26,8 +26,12 @@ void main(String[] args) {
       .withLeaseDuration(flags.duration("lease-duration"))
       .withRenewDeadline(flags.duration("renew-deadline"))
       .withRetryPeriod(flags.duration("retry-period"))
+      .withReleaseOnCancel(flags.isSet("release-on-cancel"))
       .withLeaderCallbacks(new LeaderCallbacks(events::startedLeading, events::stoppedLeading, events::newLeader))
       .build();
-  new KubernetesClientBuilder().withConfig(config).build().leaderElector().withConfig(election).build().run();
+  var elector = new KubernetesClientBuilder().withConfig(config).build().leaderElector().withConfig(election).build();
+  var running = elector.start();
+  Runtime.getRuntime().addShutdownHook(new Thread(() -> running.cancel(true)));
+  running.exceptionally(_ -> null).join();
   System.exit(1);
 }

@@ -29,6 +29,8 @@ void main(String[] args) throws IOException {
   Configuration.setDefaultApiClient(client);
   var election = new LeaderElectionConfig(lockOf(flags),
       flags.duration("lease-duration"), flags.duration("renew-deadline"), flags.duration("retry-period"));
-  new LeaderElector(election).run(events::startedLeading, events::stoppedLeading, events::newLeader);
+  var elector = new LeaderElector(election);
+  if (flags.isSet("release-on-cancel")) Runtime.getRuntime().addShutdownHook(new Thread(elector::close));
+  elector.run(events::startedLeading, events::stoppedLeading, events::newLeader);
   System.exit(1);
 }
