@@ -2,6 +2,7 @@
 import type { KubeClient } from '../../../kube-client/client.ts';
 import type { MonotonicClock } from '../../../runtime/ports.ts';
 import { canaryIdentities } from '../../../core/names/canary.ts';
+import type { Interval } from '../../../core/time/time.ts';
 import { CanaryLeaseClient } from '../../../webhook/canary/canary-lease.ts';
 import {
   ProbeConnection,
@@ -9,6 +10,7 @@ import {
   proofsToBlameOther,
   clockSkewOf,
   type CanaryAttempt,
+  type CanaryProbeResult,
 } from '../../../webhook/canary/probe-connection.ts';
 import type { ApiServerCheck } from '../snapshot/own-objects.ts';
 
@@ -17,6 +19,13 @@ import type { ApiServerCheck } from '../snapshot/own-objects.ts';
  * longer.
  */
 const connections = 8;
+
+/** What one connection has shown of the API server at its end. */
+interface Answer extends Pick<CanaryProbeResult, 'outcome'> {
+  readonly connection: ProbeConnection;
+  readonly name: string;
+  readonly offsetMs: Interval;
+}
 
 /** Tries to steal the canary on several connections, and reports which API servers call the webhook. Throws no KubeError. */
 export async function checkApiServers(
@@ -45,6 +54,11 @@ async function askAll(opened: readonly ProbeConnection[], attempt: CanaryAttempt
     const { outcome } = await proven.connection.probe(attempt);
     if (outcome !== 'proven') return 'intermittent';
   }
+  // Those proofs came after the failures, so they may only show that a general delay has ended.
+  return summarize(await Promise.all(answers.map((each) => againIfFailed(each, attempt))));
+}
+
+function summarize(answers: readonly Answer[]): ApiServerCheck {
   const servers = [...Map.groupBy(answers, ({ name }) => name)].map(([name, all]) => ({
     name,
     isProven: all.some(({ outcome }) => outcome === 'proven'),
@@ -61,11 +75,16 @@ async function askAll(opened: readonly ProbeConnection[], attempt: CanaryAttempt
   };
 }
 
-async function ask(connection: ProbeConnection, attempt: CanaryAttempt) {
+async function ask(connection: ProbeConnection, attempt: CanaryAttempt): Promise<Answer[]> {
   const { name, offsetMs } = await connection.meet();
   if (name === null || offsetMs === null) return [];
-  const first = await connection.probe(attempt);
+  const { outcome } = await connection.probe(attempt);
   // A single call may have gone to a replica that has just stopped.
-  const { outcome } = isFailedWebhookCall(first.outcome) ? await connection.probe(attempt) : first;
-  return [{ connection, name, offsetMs, outcome }];
+  return [await againIfFailed({ connection, name, offsetMs, outcome }, attempt)];
+}
+
+async function againIfFailed(answer: Answer, attempt: CanaryAttempt): Promise<Answer> {
+  if (!isFailedWebhookCall(answer.outcome)) return answer;
+  const { outcome } = await answer.connection.probe(attempt);
+  return { ...answer, outcome };
 }

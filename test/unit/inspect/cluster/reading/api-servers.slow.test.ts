@@ -57,6 +57,15 @@ test('it blames no API server for calls that any of them may lose', async () => 
   expect(asked).toBe('intermittent');
 });
 
+test('it blames no API server for a delay that has ended before the others were proven', async () => {
+  const asked = await ask(({ nodes, scheduler }) => {
+    nodes[2]!.isCutOffFromPods = true;
+    // By then, the first call has timed out and the second is lost.
+    void scheduler.wait(3_000).then(() => (nodes[2]!.isCutOffFromPods = false));
+  });
+  expect(asked).toMatchObject({ count: 3, proven: 3, uncalled: [] });
+});
+
 test('it vouches for no server that does not answer, and compares the clocks', async () => {
   const asked = await ask(({ nodes }) => {
     nodes[1]!.stalledUntil = 600_000;
