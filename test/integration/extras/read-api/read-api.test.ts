@@ -72,7 +72,7 @@ afterAll(async () => {
 async function startReplica(): Promise<ServeProcess> {
   return startServe({
     kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
-    args: [...onAnyPort, '--read-port=0', '--leader-elect'],
+    args: [...onAnyPort, '--read-port=0', '--leader-elect', '--shutdown-grace-period=2s'],
   });
 }
 
