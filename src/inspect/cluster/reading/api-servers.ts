@@ -55,7 +55,7 @@ async function askAll(opened: readonly ProbeConnection[], attempt: CanaryAttempt
     if (outcome !== 'proven') return 'intermittent';
   }
   // Those proofs came after the failures, so they may only show that a general delay has ended.
-  return summarize(await Promise.all(answers.map((each) => againIfFailed(each, attempt))));
+  return summarize(await Promise.all(answers.map((each) => provenIfRecovered(each, attempt))));
 }
 
 function summarize(answers: readonly Answer[]): ApiServerCheck {
@@ -78,13 +78,15 @@ function summarize(answers: readonly Answer[]): ApiServerCheck {
 async function ask(connection: ProbeConnection, attempt: CanaryAttempt): Promise<Answer[]> {
   const { name, offsetMs } = await connection.meet();
   if (name === null || offsetMs === null) return [];
-  const { outcome } = await connection.probe(attempt);
+  const first = await connection.probe(attempt);
   // A single call may have gone to a replica that has just stopped.
-  return [await againIfFailed({ connection, name, offsetMs, outcome }, attempt)];
+  const { outcome } = isFailedWebhookCall(first.outcome) ? await connection.probe(attempt) : first;
+  return [{ connection, name, offsetMs, outcome }];
 }
 
-async function againIfFailed(answer: Answer, attempt: CanaryAttempt): Promise<Answer> {
+/** Tries a failed connection again. Only a proof ends the failure, because an attempt without an answer shows nothing. */
+async function provenIfRecovered(answer: Answer, attempt: CanaryAttempt): Promise<Answer> {
   if (!isFailedWebhookCall(answer.outcome)) return answer;
   const { outcome } = await answer.connection.probe(attempt);
-  return { ...answer, outcome };
+  return outcome === 'proven' ? { ...answer, outcome } : answer;
 }

@@ -66,6 +66,14 @@ test('it blames no API server for a delay that has ended before the others were 
   expect(asked).toMatchObject({ count: 3, proven: 3, uncalled: [] });
 });
 
+test('a failure stays if the API server does not answer the last attempt', async () => {
+  const asked = await ask(({ nodes, scheduler }) => {
+    nodes[2]!.isCutOffFromPods = true;
+    void scheduler.wait(3_000).then(() => (nodes[2]!.stalledUntil = 600_000));
+  }, 'all look the same');
+  expect(asked).toMatchObject({ count: 1, proven: 0, uncalled: [{ cause: 'timeout' }] });
+});
+
 test('it vouches for no server that does not answer, and compares the clocks', async () => {
   const asked = await ask(({ nodes }) => {
     nodes[1]!.stalledUntil = 600_000;
