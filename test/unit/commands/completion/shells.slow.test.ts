@@ -76,12 +76,14 @@ describe('lockwarden complete', () => {
       LOCKWARDEN_STAND_IN: 'SECRET',
     };
     const importing = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`];
-    // The launcher runs the bundle while that is current, and a bundle imports no package by its name.
-    const sources = join(root, 'src/main.ts');
-    const { stdout, stderr } = await node([...importing, sources, 'complete', '--', 'serve', '--'], env);
-    expect(stdout).toMatch(/^--kubeconfig\t/);
-    expect(stdout).not.toContain('SECRET');
-    const loaded = String(stderr).trim().split('\n');
+    const loaded: string[] = [];
+    // The sources run too, because the launcher may run the bundle, which imports no package by its name.
+    for (const entry of [program, join(root, 'src/main.ts')]) {
+      const { stdout, stderr } = await node([...importing, entry, 'complete', '--', 'serve', '--'], env);
+      expect(stdout).toMatch(/^--kubeconfig\t/);
+      expect(stdout).not.toContain('SECRET');
+      loaded.push(...String(stderr).trim().split('\n'));
+    }
     expect(loaded).toContain('commander');
     const packages = loaded.filter((name) => !/^(?:\.|node:|data:|file:)/.test(name));
     expect(packages.filter((name) => name !== 'commander')).toEqual([]);
