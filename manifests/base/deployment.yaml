@@ -82,7 +82,7 @@ spec:
               app.kubernetes.io/component: webhook
       containers:
         - name: lockwarden
-          image: ghcr.io/lockwarden/lockwarden:0.11.0@sha256:NO-IMAGE--run-lockwarden-install--or-set-newName-and-newTag-in-your-kustomization
+          image: ghcr.io/lockwarden/lockwarden:0.12.0@sha256:NO-IMAGE--run-lockwarden-install--or-set-newName-and-newTag-in-your-kustomization
           imagePullPolicy: IfNotPresent
           args:
             - serve

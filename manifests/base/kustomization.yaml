@@ -31,5 +31,5 @@ labels:
   - pairs:
       app.kubernetes.io/name: lockwarden
       app.kubernetes.io/part-of: lockwarden
-      app.kubernetes.io/version: 0.11.0
+      app.kubernetes.io/version: 0.12.0
     includeSelectors: false

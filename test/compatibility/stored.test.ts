@@ -43,6 +43,8 @@ import { notedGaps } from '../../src/features/summary/notes.ts';
 import { storedCallKeyOf } from '../../src/webhook/registration/call-key.ts';
 import { readWebhookCopy } from '../../src/webhook/registration/webhook-copy.ts';
 import { CallKey } from '../../src/webhook/replica/call-key.ts';
+import { otherNamespaces } from '../../src/features/summary/noted-checks.ts';
+import { enforcedConfigMapName } from '../../src/webhook/replica/names.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 import { leaderLostLogMessage, parseLossWithFacts } from '../../src/symptoms/loss-record.ts';
@@ -327,6 +329,8 @@ describe.each(releases)('format $format, as $name has stored it', ({ name: relea
 
   if (format < 5) return;
 
+  const team = textAt(object('LockPolicy-team'), 'metadata', 'namespace');
+
   it('an edited policy, whose week of evidence goes on because its hash still fits', () => {
     const stored = object('LockPolicy-team-edited');
     const ref = { kind: 'LockPolicy', namespace: 'team', name: 'team' } as const;
@@ -340,7 +344,6 @@ describe.each(releases)('format $format, as $name has stored it', ({ name: relea
       ['Policy', 'PolicyBinding'].map((kind) => object(`ValidatingAdmission${kind}-enforcing`)),
       'lockwarden-system',
     );
-    const team = textAt(object('LockPolicy-team'), 'metadata', 'namespace');
     const settingsOf = (namespace: string) =>
       scope && standInSettingsFor(scope, { kind: 'Lease', namespace, name: 'orders-main' });
     expect(settingsOf(team)).toMatchObject({ toleranceMs: 2_000, exempt: { groups: ['operators'] } });
@@ -382,4 +385,21 @@ describe.each(releases)('format $format, as $name has stored it', ({ name: relea
     const withoutRecord = { ...binding, metadata: { ...objectAt(binding, 'metadata'), annotations } };
     expect(declaredComponentsIn(withoutRecord, 'lockwarden-system')).toEqual(['fences', 'ha']);
   });
+
+  if (format < 8) return;
+
+  it('the suspension of one namespace', () => {
+    const binding = object('RoleBinding-of-namespace');
+    const suspension = readSuspension(binding);
+    expect(suspension).toMatchObject({ namespace: team, by: 'sandbox-admin', reason: 'INC-41' });
+    expect(binding).toMatchObject(suspensionRoleBinding('lockwarden-system', suspension));
+  });
+
+  it('the checks in the summary, which differ in the namespace with policies', () => {
+    const entries = parseSummary(object('ConfigMap-lockwarden-summary'))?.checks?.entries;
+    expect(entries).toMatchObject([{ namespaces: [otherNamespaces] }, { namespaces: [team] }]);
+  });
+
+  it('the note that the cluster has enforced, which counts by its name', () =>
+    expect(textAt(object('ConfigMap-lockwarden-enforced'), 'metadata', 'name')).toBe(enforcedConfigMapName));
 });

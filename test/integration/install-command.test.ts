@@ -183,20 +183,13 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
   });
 
   test('changes nothing if a version would be skipped, or would change together with a component', async () => {
-    kubectl('label deployment lockwarden --overwrite app.kubernetes.io/version=0.9.0');
-    await expect(install()).rejects.toThrow('upgrade from 0.9.0 to 0.10.0 first');
     kubectl('label deployment lockwarden --overwrite app.kubernetes.io/version=0.10.0');
+    await expect(install()).rejects.toThrow('upgrade from 0.10.0 to 0.11.0 first');
+    kubectl('label deployment lockwarden --overwrite app.kubernetes.io/version=0.11.0');
     const before = await deployment();
     await expect(install({ component: ['ha'] })).rejects.toThrow('would also change the version');
     await expect(install({ auditOnly: false })).rejects.toThrow('would also change the version');
     expect([await deployment(), enforcement()]).toEqual([before, 'Audit']);
-  });
-
-  test('names an upgrade step before it applies anything, and only while the cluster needs it', async () => {
-    kubectl('create role lockwarden-on-call --verb=get,create --resource=rolebindings');
-    expect(await install()).toMatch(/^Upgrade step: apply manifests\/examples\/on-call.*^Applying/ms);
-    kubectl('delete role lockwarden-on-call');
-    expect(await install()).not.toContain('Upgrade step');
   });
 
   test('removes the init container and the emptyDir of earlier pods, whoever has left them', async () => {

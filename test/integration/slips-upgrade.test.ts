@@ -1,6 +1,6 @@
 /**
  * Policies with slips that 0.9.0 has really stored: the upgrades, a restore and going back change nothing that is in force.
- * Like a user's cluster, this one goes through the last release.
+ * Like a user's cluster, this one goes through each release since.
  */
 // @module-tag trial
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -11,6 +11,7 @@ import {
   buildRelease,
   isInHistory,
   lastRelease,
+  lastReleaseWithoutScopes,
   lastReleaseWithSlips,
   type BuiltRelease,
 } from '../support/releases.ts';
@@ -136,7 +137,9 @@ describe.runIf(isInHistory(lastReleaseWithSlips))('slips that 0.9.0 has stored',
     await cluster.controlPlane.stop();
   });
 
-  test('mean the same in the last release', async () => {
+  test('mean the same in 0.10.0 and in the last release', async () => {
+    await changeTo(await buildRelease(lastReleaseWithoutScopes));
+    await expectAsStored();
     await changeTo(previous);
     await expectAsStored();
   });

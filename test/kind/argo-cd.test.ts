@@ -35,9 +35,7 @@ let leaders: SteadyLeaders;
 
 /** The first block of code in a version's guide to GitOps that contains `text`. */
 async function blockOfManual({ checkout }: Version, text: string): Promise<string> {
-  // In 0.10.0, the guide is a section of the page on platforms.
-  const page = checkout === root ? 'docs/gitops.md' : 'docs/platforms.md';
-  const manual = await readFile(join(checkout, page), 'utf8');
+  const manual = await readFile(join(checkout, 'docs/gitops.md'), 'utf8');
   const blocks = [...manual.matchAll(/```\w+\n(.*?)```/gs)].map(([, code = '']) => code);
   const block = blocks.find((code) => code.includes(text));
   if (block === undefined) throw new Error(`the manual has no code with \`${text}\``);

@@ -21,7 +21,7 @@ metadata:
 {{- end }}
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: clusterlockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev
@@ -650,7 +650,7 @@ metadata:
 {{- end }}
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: lockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev

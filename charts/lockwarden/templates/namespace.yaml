@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
 {{- if .Values.auditOnly }}
     lockwarden.dev/enforcement: Audit
 {{- end }}

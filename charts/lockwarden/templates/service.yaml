@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: lockwarden
   namespace: {{ $namespace | quote }}
 spec:
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/component: metrics
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: lockwarden-metrics
   namespace: {{ $namespace | quote }}
 spec:

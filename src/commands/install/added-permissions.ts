@@ -62,11 +62,6 @@ function addedTo(stored: Role | null, wanted: Role): readonly Permission[] {
     .filter((permission) => !(stored?.rules ?? []).some((rule) => allows(rule, permission)));
 }
 
-/** Whether a role grants everything that the rule does. */
-export function allowsAll(role: Role, rule: Rule): boolean {
-  return addedTo(role, { rules: [rule] }).length === 0;
-}
-
 function permissionsIn(rule: Rule, namespace: string | null): readonly Permission[] {
   const { apiGroups = [], resources = [], resourceNames = [null], verbs = [] } = rule;
   return apiGroups

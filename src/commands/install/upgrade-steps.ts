@@ -2,14 +2,9 @@
 import { isEarlierRelease } from '../../inspect/cluster/snapshot/health/outdated-replicas.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError, resultOrKubeError } from '../../kube-client/errors.ts';
-import { get } from '../../kube-client/requests.ts';
-import { roles } from '../../kube-client/resources.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { inlineStep } from '../../text/print/advice.ts';
-import { allowsAll } from './added-permissions.ts';
 import type { Installed } from './installed.ts';
-import { unscopedPoliciesIn } from '../../inspect/cluster/checks/policy-problems.ts';
-import { readPolicies } from '../../inspect/cluster/reading/policies.ts';
 
 /** The cluster before the run has changed anything. */
 interface Cluster {
@@ -28,7 +23,7 @@ interface UpgradeStep {
 }
 
 /** The replicas of this version are tested only beside those of the last release. */
-const lastRelease = '0.10.0';
+const lastRelease = '0.11.0';
 
 const upgradeSteps: readonly UpgradeStep[] = [
   {
@@ -37,37 +32,16 @@ const upgradeSteps: readonly UpgradeStep[] = [
     text: ({ installed }) =>
       `upgrade from ${installed.version ?? ''} to ${lastRelease} first: get the command of ${lastRelease} (docs/install.md#get-the-command), take the steps in its changelog, and run ${inlineStep`lockwarden install`} with it`,
   },
-  {
-    isRequired: false,
-    applies: async ({ client, namespace }) => {
-      const role = await get(client, { ...roles, namespace, name: 'lockwarden-on-call' });
-      const needed = {
-        apiGroups: ['rbac.authorization.k8s.io'],
-        resources: ['rolebindings'],
-        verbs: ['list', 'delete'],
-      };
-      return role !== null && !allowsAll(role, needed);
-    },
-    text: () =>
-      'apply manifests/examples/on-call.yaml again, with your group and namespace in it. The Role lockwarden-on-call may not list and delete RoleBindings, which `suspend` and `resume` now need',
-  },
-  {
-    isRequired: false,
-    applies: async ({ client, namespace }) =>
-      unscopedPoliciesIn(await readPolicies(client, null, namespace)).length > 0,
-    text: () =>
-      `some ClusterLockPolicies have no scope. They stay in force, but cannot be created again. Add \`namespaces: ['*']\` under \`match\` in their files, which changes no verdict, and make a new backup. ${inlineStep`lockwarden status`} lists them`,
-  },
 ];
 
 /**
  * Checks each step, and resolves to a line for each that applies.
  * @throws LockwardenError `UsageInvalid` if a required step applies; KubeError if one cannot be checked
  */
-export async function checkUpgradeSteps(cluster: Cluster): Promise<readonly string[]> {
-  for (const step of upgradeSteps.filter(({ isRequired }) => isRequired))
+export async function checkUpgradeSteps(cluster: Cluster, steps = upgradeSteps): Promise<readonly string[]> {
+  for (const step of steps.filter(({ isRequired }) => isRequired))
     if (await step.applies(cluster)) throw usageError(`nothing was changed; ${step.text(cluster)}`);
-  const others = upgradeSteps.filter(({ isRequired }) => !isRequired);
+  const others = steps.filter(({ isRequired }) => !isRequired);
   const lines = await Promise.all(others.map((step) => describeStep(step, cluster)));
   return lines.filter((line) => line !== null);
 }

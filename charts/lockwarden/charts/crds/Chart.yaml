@@ -1,4 +1,4 @@
 # Generated from manifests/ by `npm run render`. Do not edit.
 apiVersion: v2
 name: crds
-version: 0.11.0
+version: 0.12.0

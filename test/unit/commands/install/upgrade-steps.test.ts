@@ -1,63 +1,35 @@
 import { describe, expect, it } from 'vitest';
 import { nothingInstalled } from '../../../../src/commands/install/installed.ts';
 import { checkUpgradeSteps } from '../../../../src/commands/install/upgrade-steps.ts';
+import { get } from '../../../../src/kube-client/requests.ts';
+import { namespaces } from '../../../../src/kube-client/resources.ts';
 import { memoryClient } from '../../../support/kube-client/memory-client.ts';
 
-/** Checks a cluster that answers the read of the Role for people on call with this status and these rules. */
-function check(version: string | null, status = 404, rules: readonly object[] = []) {
-  const client = memoryClient(({ url, reply }) =>
-    url.pathname.endsWith('/namespaces/own/roles/lockwarden-on-call')
-      ? reply(status, { rules })
-      : reply(404, {}),
-  );
-  return checkUpgradeSteps({ client, namespace: 'own', installed: { ...nothingInstalled, version } });
+/** A cluster that answers each read with this status. */
+function clusterOf(version: string | null, status = 404) {
+  const client = memoryClient(({ reply }) => reply(status, {}));
+  return { client, namespace: 'own', installed: { ...nothingInstalled, version } };
 }
 
-const rule = (verbs: readonly string[], more = {}) => ({
-  apiGroups: ['rbac.authorization.k8s.io'],
-  resources: ['rolebindings'],
-  verbs,
-  ...more,
-});
-
 describe('the steps of an upgrade', () => {
-  it.each([null, '0.10.0', '0.10.1', '0.11.0', '1.0.0'])('are none from %s', async (version) =>
-    expect(await check(version)).toEqual([]),
+  it.each([null, '0.11.0', '0.11.1', '0.12.0', '1.0.0'])('are none from %s', async (version) =>
+    expect(await checkUpgradeSteps(clusterOf(version))).toEqual([]),
   );
 
-  it.each(['0.4.0', '0.9.0'])('lead from %s through the last release', (version) =>
-    expect(check(version)).rejects.toThrow(`nothing was changed; upgrade from ${version} to 0.10.0 first`),
+  it.each(['0.4.0', '0.9.0', '0.10.0'])('lead from %s through the last release', (version) =>
+    expect(checkUpgradeSteps(clusterOf(version))).rejects.toThrow(
+      `nothing was changed; upgrade from ${version} to 0.11.0 first`,
+    ),
   );
 
   it.each([
-    [[rule(['get', 'create']), rule(['update', 'delete'], { resourceNames: ['lockwarden-suspended'] })], 1],
-    [[rule(['list']), rule(['delete'], { resourceNames: ['lockwarden-suspended'] })], 1],
-    [[rule(['delete'])], 1],
-    [[rule(['list']), rule(['delete'])], 0],
-    [[rule(['*'])], 0],
-  ])('renew the role for people on call with the rules %j in %i steps', async (rules, count) => {
-    const steps = await check('0.10.0', 200, rules);
-    expect(
-      steps.filter((each) => each.startsWith('Upgrade step: apply manifests/examples/on-call.yaml')),
-    ).toHaveLength(count);
+    [404, []],
+    [200, ['Upgrade step: delete it']],
+    [403, [expect.stringMatching(/^Upgrade step, which may not apply \(.+\): delete it$/)]],
+  ])('include an optional one by the answer %i to its check', async (status, lines) => {
+    const cluster = clusterOf('0.11.0', status);
+    const applies = async () => (await get(cluster.client, { ...namespaces, name: 'old' })) !== null;
+    const step = { isRequired: false, applies, text: () => 'delete it' };
+    expect(await checkUpgradeSteps(cluster, [step])).toEqual(lines);
   });
-
-  it.each([
-    [{}, 1],
-    [{ match: { namespaces: ['*'] } }, 0],
-  ])('add a scope to the ClusterLockPolicy %j in %i steps', async (spec, count) => {
-    const items = [{ metadata: { name: 'old', generation: 1, resourceVersion: '1' }, spec }];
-    const client = memoryClient(({ url, reply }) =>
-      url.pathname.endsWith('/clusterlockpolicies')
-        ? reply(200, { metadata: { resourceVersion: '1' }, items })
-        : reply(404, {}),
-    );
-    const steps = await checkUpgradeSteps({ client, namespace: 'own', installed: nothingInstalled });
-    expect(steps.filter((each) => each.startsWith('Upgrade step: some ClusterLockPolicies'))).toHaveLength(
-      count,
-    );
-  });
-
-  it('include one that cannot be checked, and say so', async () =>
-    expect(await check('0.10.0', 403)).toEqual([expect.stringContaining('which may not apply')]));
 });
