@@ -1452,7 +1452,7 @@ spec:
         + (
           variables.takes
           ? 'to stop such rejections: lockwarden suspend; [lockwarden U15 PrematureTakeover, switch]'
-          : 'for a new leader, delete its pod or stop its process; if it is dead: lockwarden release lease/'
+          : 'for a new leader, stop its process; once it has ended: lockwarden release lease/'
             + request.name
             + ' -n '
             + request.namespace

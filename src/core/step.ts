@@ -12,6 +12,11 @@ export function releaseStep({ kind, namespace, name }: LockRef, { force = false 
   return ['lockwarden', 'release', `${kind.toLowerCase()}/${name}`, '-n', namespace, ...flags];
 }
 
+/** The advice for a lock whose holder may still work. Only a person can know that it does not, so the safe step comes first. */
+export function waitOrForce(lock: LockRef, format: StepFormatter = (step) => step.join(' ')): string {
+  return `wait until the lease expires, or once the holder's node is off: ${format(releaseStep(lock, { force: true }))}`;
+}
+
 export function deletePodStep({ namespace, name }: PodRef): Step {
   return ['kubectl', 'delete', 'pod', name, '-n', namespace];
 }

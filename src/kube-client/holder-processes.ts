@@ -8,7 +8,6 @@ import {
   isHolderPod,
   holderProcessStateOf,
   type PodProcessStatus,
-  type HolderProcessState,
 } from '../core/holder/process.ts';
 import type { KubeClient } from './client.ts';
 import { isObjectNotFound, isPermanentRejection } from './errors.ts';
@@ -120,8 +119,9 @@ export class HolderProcessChecker {
 function processStateFrom(
   { holderTerm, ignoresCompletedPod }: ProcessLookup,
   report: PodProcessStatus | null,
-): HolderProcessState {
+): LookupResult {
   const isLeftHeld = ignoresCompletedPod === true && report !== null && isHeldOnPurpose(report, holderTerm);
   const state = holderProcessStateOf(report, holderTerm);
+  if (state === 'running' && report?.isLast === true) return 'terminating';
   return isLeftHeld && state === 'ended' ? 'unknown' : state;
 }

@@ -142,13 +142,10 @@ export const knownStories: readonly KnownStory[] = [
     rejection: 'C3',
   },
   {
-    name: 'a release during a slow lookup frees the lock at no replica',
+    name: 'a slow lookup excuses no release of an election under a bare UUID',
     setup: { identities: 'UUID' },
-    lines: [
-      'the stranger empties the holder at A, and the lookup is slow',
-      'the stranger takes the lock at B',
-    ],
-    rejection: 'U3',
+    lines: ['the stranger empties the holder at A, and the lookup is slow'],
+    rejection: 'U11',
   },
   {
     name: 'a slow lookup excuses no release',
@@ -156,11 +153,10 @@ export const knownStories: readonly KnownStory[] = [
     rejection: 'U11',
   },
   {
-    name: 'a lock that was taken back and released is free at a replica that has seen neither',
+    name: 'a lock that was taken back and released is free at a replica whose watch is late',
     lines: [
       'the stranger deletes the lock at A',
       'B’s watch falls behind',
-      'B’s facts fall behind',
       'the leader creates the lock at A',
       'the leader releases at A',
       'the candidate takes the lock at B',

@@ -21,6 +21,8 @@ export interface Truth {
   readonly isDisturbed: boolean;
   /** A stranger has released the lock or cut it short, because a lookup was slow. */
   readonly wasEmptied: boolean;
+  /** A stranger has deleted the lock. */
+  readonly wasDeleted?: boolean;
   /** A write has passed without an answer about the pod behind a bare UUID. */
   readonly wasUnanswered?: boolean;
   /** The holder has deleted the lock, and it is gone. */
@@ -110,11 +112,18 @@ export function afterWrite(
   // A deletion that waits for a finalizer leaves the record, and so the claim, as it is.
   if (letsGo(write))
     return now.holder === null
-      ? { ...noTruth, wasEmptied: before.wasEmptied, ...(object === null && { isUnlocked: true }) }
+      ? {
+          ...noTruth,
+          wasEmptied: before.wasEmptied,
+          ...(before.wasDeleted === true && { wasDeleted: true }),
+          ...(object === null && { isUnlocked: true }),
+        }
       : { ...before, hasLetGo: true };
   if (object === null || now.holder === null) {
     const isGivenUp = before.hasLetGo && object === null;
-    return isGivenUp ? noTruth : { ...before, isDisturbed: true };
+    return isGivenUp
+      ? noTruth
+      : { ...before, isDisturbed: true, ...(object === null && { wasDeleted: true }) };
   }
   const isStampOff =
     Math.abs(

@@ -363,7 +363,7 @@ function reviewOf(
     write: lockWrite,
     settings: setup.settings,
     nowMs: world.nowMs,
-    processOf: (uid) => (uid === 'leader' && world.hasLeaderEnded ? 'ended' : 'running'),
+    processOf: ({ pod }) => (pod.uid === 'leader' && world.hasLeaderEnded ? 'ended' : 'running'),
     isSlow: isSlow === true,
   };
 }
@@ -421,11 +421,13 @@ function rejection(world: World, step: WriteStep, setup: Setup): Pick<Result, 'b
     return { broken, exception: 'appointed' };
   if (step.isSlow && world.hasLeaderEnded) return { broken, exception: 'slow lookup' };
   if (world.truth.exception === 'lost fact') return { broken, exception: 'lost fact' };
-  const isOutdated = world[step.side].isBehind && (world.truth.wasEmptied || !showsHolder(world.object));
+  const { isBehind, lateEvents } = world[step.side];
+  const hasMissedReturn = world.truth.wasDeleted === true && (isBehind || lateEvents !== null);
+  const isOutdated = hasMissedReturn || (isBehind && (world.truth.wasEmptied || !showsHolder(world.object)));
   return { broken, exception: isOutdated ? 'outdated fact' : null };
 }
 
-/** Whether the request itself shows a replica that the lock may have had a holder since a stranger deleted it. */
+/** Whether the lock has the traces of a holder. */
 function showsHolder(object: LockObject | null): boolean {
   return fieldsOf(object).renewed !== null;
 }

@@ -2,8 +2,9 @@
 import { parseLockRef } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
+import { hasStopped } from '../../core/holder/leading.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
-import { releaseStep } from '../../core/step.ts';
+import { waitOrForce } from '../../core/step.ts';
 import { causesWithoutRemedy } from '../../features/protection/gaps.ts';
 import {
   protectionStates,
@@ -140,7 +141,7 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
 function outlookSentences(explanation: LockExplanation): readonly string[] {
   const { ifHolderDies, holderProcess, gaps, findings, takeover } = explanation;
   const isPointless =
-    holderProcess === 'ended' ||
+    hasStopped(holderProcess) ||
     takeover?.hasExpired === true ||
     findings[0]?.code === 'abandoned' ||
     gaps[0]?.cause === 'Untimed';
@@ -291,7 +292,7 @@ function nextSentence(explanation: LockExplanation): string {
     return `To protect it: ${gaps[0].remedy}. First see whom that would reject: ${shellStep`lockwarden review --may-enforce -n ${namespace}`}`;
   if (gapsThatMatter(explanation).length > 0) return remedySentence(explanation);
   if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
-    return `It is kept for its last holder until that lease expires. If the holder is dead: ${formatStep(releaseStep(parseLockRef(lock), { force: true }))}`;
+    return `It is reserved for its last holder, so ${waitOrForce(parseLockRef(lock), formatStep)}`;
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
   if (explanation.findings.some(({ code }) => needsAttention(code)))
     return `To see the remedies: ${shellStep`lockwarden locks -n ${namespace}`}`;
@@ -357,7 +358,7 @@ function takeoverSentence(
   // Of these messages, only the one about a name that is reserved for its last holder quotes a command, which needs the note.
   const notes = takeover.reasons.includes('PrematureRecreation') ? quotedStepNote() : [];
   const reasons = [...messages, ...notes].map((message) => `\n  ${message}`).join('');
-  const hasEnded = holder !== null && holderProcess === 'ended';
+  const hasEnded = holder !== null && hasStopped(holderProcess);
   const isTimed = explanation.gaps[0]?.cause !== 'Untimed';
   const byHand = hasEnded && isTimed ? `\nIts holder’s process has ended, so free it: ${releaseCommand}` : '';
   const misdated = takeover.countsFromWrite === true ? `\n${misdatedSentence}` : '';

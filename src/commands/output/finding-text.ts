@@ -6,8 +6,8 @@ import {
   type LockFinding,
   type LockProblem,
 } from '../../inspect/locks/finding-codes.ts';
-import { parseLockRef, type LockRef } from '../../core/lock.ts';
-import { releaseStep } from '../../core/step.ts';
+import { parseLockRef } from '../../core/lock.ts';
+import { waitOrForce } from '../../core/step.ts';
 import { formatStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
 import type { TextStyler, TextStyle } from '../../text/print/terminal.ts';
@@ -56,10 +56,6 @@ export function formatLockFindings(
   });
 }
 
-export function forcedReleaseAdvice(lock: LockRef): string {
-  return `only if you know that its process has stopped: ${formatStep(releaseStep(lock, { force: true }))}`;
-}
-
 /** Formats the first few problems of each kind, for reports without a table of locks. The rest are only counted. */
 export function formatFirstFindings(problems: readonly LockProblem[], paint: TextStyler): readonly string[] {
   const shown = [...Map.groupBy(problems, ({ code }) => code).values()].flatMap((all) =>
@@ -70,7 +66,7 @@ export function formatFirstFindings(problems: readonly LockProblem[], paint: Tex
   const releasable = shown
     .filter(({ code, lock }) => code === 'pod-gone' && lock.startsWith('lease/') && !expired.has(lock))
     .filter(({ hasNoDuration }) => !hasNoDuration)
-    .map(({ lock }) => printable(`${lock}: ${forcedReleaseAdvice(parseLockRef(lock))}`));
+    .map(({ lock }) => printable(`${lock}: ${waitOrForce(parseLockRef(lock), formatStep)}`));
   const left = problems.length - shown.length;
   return [
     ...formatLockFindings(named, paint),

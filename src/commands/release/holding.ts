@@ -4,6 +4,7 @@ import { formOf } from '../../core/lock.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { deletePodStep } from '../../core/step.ts';
+import { hasStopped } from '../../core/holder/leading.ts';
 import { containsNodeName } from '../../core/holder/pod-names.ts';
 import { mayBeSharedIdentity, holderTermOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { mayBeTaskMutex } from '../../core/holder/running-election.ts';
@@ -78,7 +79,7 @@ export function advisesWaiting(advice: string): boolean {
 function howToStop({ object, state, holderPod, holderProcess, holderReport }: FetchedLock): string {
   // A durationless lock, such as Pekko's, is not taken for a task's mutex, because its record never shows renewals.
   const isTask = state !== null && mayBeTaskMutex(state) && readDurationlessLock('Lease', object) === null;
-  if (isTask && holderProcess !== 'ended' && holderReport?.isLast !== true) return waitForTask;
+  if (isTask && !hasStopped(holderProcess) && holderReport?.isLast !== true) return waitForTask;
   const holderTerm = state && holderTermOf(state);
   if (holderTerm === null || holderPod === null || holderReport == null) return stopUnknownHolder;
   const { node = '', isLast: isPodEnding, isDeleted } = holderReport;
@@ -93,7 +94,7 @@ function howToStop({ object, state, holderPod, holderProcess, holderReport }: Fe
 
 /** Why the holder may still be working. Null if its process has ended or its lease has expired. */
 export function whyForceIsNeeded({ lease, process }: HolderStatus): string | null {
-  if (process === 'ended' || lease === 'expired') return null;
+  if (hasStopped(process) || lease === 'expired') return null;
   if (lease === 'live') return 'its lease has not expired, and its holder may still be running';
   return 'nothing proves that its holder is dead';
 }

@@ -94,9 +94,8 @@ export function wasAnotherPodFound(given: WriterAndHolder): boolean {
   const { write, solePod: found } = given;
   if (found === null || restoresElectionLease(given)) return false;
   if (mayBeGarbageCollector(write.requester) || usesAnotherManager(given)) return true;
-  if (isNamesakeOf(found, given)) return false;
   // A wrong guess about an election costs its successor one lease at most, while a mutex might never be freed.
-  return endsRunningElection(given) || !mayActFor(found, given);
+  return endsRunningElection(given) || !(isNamesakeOf(found, given) || mayActFor(found, given));
 }
 
 /**

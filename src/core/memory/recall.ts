@@ -28,12 +28,6 @@ import {
 import type { Interval, MonotonicMs } from '../time/time.ts';
 
 /**
- * How soon after its creation the watch should have shown an object.
- * LIMIT: a creation timestamp is up to a second early, and a working watch shows an object within milliseconds.
- */
-const shownWithinMs = 2_000;
-
-/**
  * Gathers what the replica knows for the decision on one write. Durations that began before `clockJumpedAt` have no reliable upper
  * bound.
  */
@@ -49,13 +43,12 @@ export function recallFacts(
   const view = caughtUpMemory(memory, before, at);
   const merged = guardingTombstone(view, at, serverNow);
   const tombstone = merged && tombstoneOf(view, merged, at, clockJumpedAt);
-  const mayHaveMissedHolder = tombstone !== null && isWatchBehind(memory, before, serverNow);
   const ofNewHolder = view.stored?.holder === newHolder ? view.stored : null;
   const earlierLeasesMs = before && write.after && ofNewHolder && earlierLeasesOf(ofNewHolder, write.after);
   return {
     serverNow,
     observation: before && observationFor(memory, before, at, clockJumpedAt),
-    tombstone: mayHaveMissedHolder ? { ...tombstone, mayBeOver: true } : tombstone,
+    tombstone,
     holderPods: knownHolderPodsFor(view, write, merged),
     storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === newHolder)?.times ?? [],
     ...(earlierLeasesMs && { earlierLeasesMs }),
@@ -114,38 +107,20 @@ function guardingTombstone(
 }
 
 function tombstoneOf(
-  { stored, unseenUntil, known }: LockMemory,
-  { promise, by, holderPod }: MergedTombstone,
+  { known }: LockMemory,
+  { promise, by, endedBy, holderPod }: MergedTombstone,
   at: MonotonicMs,
   clockJumpedAt: MonotonicMs | null,
 ): LeaseTombstone | null {
   if (isLegitimateEnd(by)) return null;
-  // A free lock with a renew or acquire time suggests a missed holder, but only if it was recreated. One that was merely released still has
-  // the times of its known holder.
-  const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
   return {
     state: promise.state,
     observation: renewalObservationOf(promise, at, clockJumpedAt),
     attribution: by,
     holderPod: holderPodOf(promise, known.holderPodFacts) ?? holderPod,
     ...rememberedElectionOf(promise),
-    ...(mayBeOver && { mayBeOver }),
+    ...(endedBy !== undefined && { endedBy }),
   };
-}
-
-/**
- * Whether the watch should have shown the old object long ago. The replica may then have missed a holder, because some clients clear all
- * fields when they release a lock.
- */
-function isWatchBehind(
-  { stored }: LockMemory,
-  before: LockState | null,
-  serverNow: Interval | null,
-): boolean {
-  // The watch skips a ConfigMap or Endpoints without the leader annotation.
-  if (before?.reading.kind !== 'record' || before.uid === stored?.state.uid) return false;
-  const ageMs = (serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity);
-  return ageMs > shownWithinMs;
 }
 
 /** Gathers what is known about the holder's pod and the requester's pod. */

@@ -37,6 +37,7 @@ import {
   simulateTheft,
   holderClockLagMs,
   isTheftTargetHeld,
+  keeperOf,
   lacksManagedFields,
   stampRemovalTheft,
   mayTakeExpired,
@@ -253,6 +254,18 @@ export function protectionWhileCalled(target: TheftTarget, settings: Settings): 
 }
 
 function simulateAllThefts(target: TheftTarget, settings: Settings, thief: Requester): Protection {
+  const protection = simulateCandidate(target, settings, thief);
+  const keeper = settings.enforcement.HandedOn === 'Deny' ? null : keeperOf(target);
+  if (keeper === null || protection.gaps[0]?.ways.includes('Take')) return protection;
+  const gap = {
+    cause: 'KeptForOthers',
+    ways: ['Take'],
+    subjects: [`${keeper.namespace}/${keeper.name}`],
+  } as const;
+  return { state: 'WarningOnly', gaps: [gap, ...protection.gaps] };
+}
+
+function simulateCandidate(target: TheftTarget, settings: Settings, thief: Requester): Protection {
   const passing = (ways: readonly TheftMethod[]) =>
     ways
       .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))

@@ -7,7 +7,7 @@
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
-import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
+import { emptyDecisionFacts, type KnownHolderPods, type PodRef } from '../../core/facts.ts';
 import { identityLengthMax } from '../../core/holder/holder-pod.ts';
 import { garbageCollectorUser, serviceAccountGroups } from '../../core/holder/identity.ts';
 import {
@@ -28,10 +28,12 @@ import {
   type ClientWrittenTime,
   type Requester,
 } from '../../core/lock.ts';
+import { hasStopped } from '../../core/holder/leading.ts';
 import type { HolderProcessState } from '../../core/holder/process.ts';
-import { isRunningElection } from '../../core/holder/running-election.ts';
+import { isRunningElection, mayBeTaskMutex } from '../../core/holder/running-election.ts';
 import { recallFacts } from '../../core/memory/recall.ts';
 import { laterVersion, versionPlus } from '../../core/memory/resource-version.ts';
+import { knownKeeperOf } from '../../core/rules/succession.ts';
 import type { Settings } from '../../core/settings.ts';
 import { noSharedLockFacts } from '../../core/memory/shared-facts.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
@@ -126,7 +128,7 @@ export function isAnonymousThief({ username }: Requester): boolean {
 /** Whether the lock has a holder who may still lead. */
 export function isTheftTargetHeld({ memory, now, holderProcess }: TheftTarget): boolean {
   const { verdict } = expiryOf(memory.stored?.state ?? null, null, now, 0);
-  return verdict !== 'free' && verdict !== 'expired' && holderProcess !== 'ended';
+  return verdict !== 'free' && verdict !== 'expired' && !hasStopped(holderProcess ?? 'running');
 }
 
 /** Whether the stored lock has no managedFields. The API server never adds them to such an object, so no stamp proves its renewals. */
@@ -183,6 +185,14 @@ export function simulateTheft(
     if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
   }
   return { isRejected: false, decisions, holderPods: holderPods ?? emptyDecisionFacts.holderPods };
+}
+
+/** The pod that keeps the lock for others, and may replace its holder at any time. Null if none is known. */
+export function keeperOf(target: TheftTarget): PodRef | null {
+  const victim = recordOf(target);
+  const write = simulatedTakeoverWrite(target, victim, anybody);
+  const { holderPods } = recallFacts(target.memory, write, monotonicMs(nextSecond(target)), target.now, null);
+  return knownKeeperOf(victim.holder ?? '', holderPods);
 }
 
 /** Whether the thief could take the lock honestly, long after its lease has expired. */
@@ -254,7 +264,10 @@ function afterRenewal(target: TheftTarget): LockMoment {
   // A lease without a renew time may count from its acquire time, so the simulated renewal moves that instead.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
   const movedAcquireTime = isLive ? timeAt(atMs) : null;
-  const acquireTime = renewTime === null ? movedAcquireTime : victim.acquireTime;
+  // A task does not renew its mutex, so that is simulated as just taken.
+  const isMutex = memory.stored !== null && mayBeTaskMutex(memory.stored.state);
+  const keptAcquireTime = victim.acquireTime && (isMutex ? timeAt(atMs) : victim.acquireTime);
+  const acquireTime = renewTime === null ? movedAcquireTime : keptAcquireTime;
   const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, anybody);
   const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
   return { memory: afterWrite(storedAt, write, null), atMs };

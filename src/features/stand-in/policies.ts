@@ -263,7 +263,7 @@ function leases(...operations: readonly string[]): ResourceRule {
 const messageStart = "'lease/' + request.namespace + '/' + request.name + ': '";
 
 const howToFree =
-  "'for a new leader, delete its pod or stop its process; if it is dead: lockwarden release lease/' + request.name + ' -n ' + request.namespace + ' --reason TEXT; '";
+  "'for a new leader, stop its process; once it has ended: lockwarden release lease/' + request.name + ' -n ' + request.namespace + ' --reason TEXT; '";
 
 const howToStop = 'to stop such rejections: lockwarden suspend';
 

@@ -159,7 +159,7 @@ function rankOf(policies: readonly Policy[]): number {
  * that is left behind selects nothing.
  */
 function installedTerms({ ownNamespace, username }: Installation): readonly string[] {
-  const account = serviceAccountOf({ username: username ?? '', groups: [], pod: null });
+  const account = serviceAccountOf({ username: username ?? '' });
   if (account === null) return [];
   const asked = `authorizer.serviceAccount(${celString(account.namespace)}, ${celString(account.name)})`;
   return [

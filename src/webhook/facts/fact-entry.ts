@@ -1,6 +1,7 @@
 /**
  * The line of text that stores what replicas share about one lock: which pods held it, and who deleted it. It looks like
- * `lease/team/election [1,[...],null]`. It comes from a ConfigMap, so it is validated as untrusted input, and every part has a size limit.
+ * `lease/team/election [1,[...],null]`. After a stranger's deletion, a tab and that user's name follow. The line comes from a ConfigMap, so
+ * it is validated as untrusted input, and every part has a size limit.
  */
 import * as z from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../../core/memory/resource-version.ts';
@@ -8,12 +9,7 @@ import { identityLengthMax } from '../../core/holder/holder-pod.ts';
 import { podIfSeen } from '../../core/memory/stored.ts';
 import { parseJson } from '../../general/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
-import {
-  isSuspicion,
-  type HolderPodFact,
-  type LockDeletionFact,
-  type SharedLockFacts,
-} from '../../core/memory/shared-facts.ts';
+import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../core/memory/shared-facts.ts';
 import { serverMs } from '../../core/time/time.ts';
 import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
 import { objectNameLengthMax } from '../../core/names/object-name.ts';
@@ -78,17 +74,13 @@ const factsEntry = z.tuple([
 const foundMark = 'found:';
 
 /**
- * Marks the deleter as only presumed or suspected. The stored format has no word for that, so a suspicion is stored as the nearest verdict,
- * with a lease that is half a millisecond shorter.
+ * Marks the deleter as only suspected. The stored format has no word for that, so a suspicion is stored as `unknown`, with a lease that is
+ * half a millisecond shorter. Beside another word, the mark means nothing.
  */
 const suspicionMarkMs = 0.5;
-const storedVerdicts = { presumed: 'other', suspected: 'unknown' } as const;
-const markedVerdicts = {
-  other: 'presumed',
-  unknown: 'suspected',
-  holder: 'holder',
-  system: 'system',
-} as const;
+
+/** Separates the facts from the name of the user who ended the lease. JSON never contains it. */
+export const userSeparator = '\t';
 
 type ParsedFactLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'broken';
 
@@ -116,10 +108,13 @@ export function encodeFactLine(lock: LockRef, { holderPodFacts, deleted }: Share
   const hasTexts = [...kept, deleted].some((each) => typeof each?.version === 'bigint');
   const layout = hasTexts ? layouts.texts : layouts.numbers;
   const line = `${describeLock(lock)} ${JSON.stringify([layout, holderPods, entryOfDeletion(deleted, lock.namespace)])}`;
-  return line.length > lineMax ? null : line;
+  if (line.length > lineMax) return null;
+  const endedBy = deleted?.endedBy?.slice(0, objectNameLengthMax);
+  return endedBy === undefined ? line : `${line}${userSeparator}${JSON.stringify(endedBy)}`;
 }
 
-export function parseFactLine(line: string): ParsedFactLine {
+export function parseFactLine(whole: string): ParsedFactLine {
+  const [line = '', user = ''] = whole.split(userSeparator);
   const space = line.indexOf(' ');
   const lock = line.length > lineMax ? null : lockOf(line.slice(0, space));
   const value = lock === null ? null : parseJson(line.slice(space + 1));
@@ -134,8 +129,10 @@ export function parseFactLine(line: string): ParsedFactLine {
     holderPodFacts.push({ uid, version, holder, pod: podOf(pod, lock), acquireTime, transitions });
   }
   holderPodFacts.sort((a, b) => compareVersions(a.version, b.version));
-  const deleted = deletion && deletionOf(deletion, lock);
-  if (deletion !== null && deleted === null) return 'broken';
+  const fact = deletion && deletionOf(deletion, lock);
+  if (deletion !== null && fact === null) return 'broken';
+  const endedBy = user === '' ? undefined : name.safeParse(parseJson(user)).data;
+  const deleted = fact && { ...fact, ...(endedBy !== undefined && { endedBy }) };
   return { lock, facts: { holderPodFacts: holderPodFacts.map(withoutFoundMark), deleted } };
 }
 
@@ -173,7 +170,7 @@ function entryOfDeletion(
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, expiredBy } = deleted;
   // A pod that was only looked up by name is omitted, because the holder's own entry already names it.
   const pod = entryOfPod(podIfSeen(deleted.holderPod), namespace);
-  const by = isSuspicion(attribution) ? storedVerdicts[attribution] : attribution;
+  const by = attribution === 'suspected' ? 'unknown' : attribution;
   const leaseMs = Math.floor(leaseDurationMs) - (by === attribution ? 0 : suspicionMarkMs);
   const lease = [deleted.holder, leaseMs, renewTime.raw, stampedAt, expiredBy] as const;
   return [entryOfVersion(version), deleted.uid, by, pod, ...lease];
@@ -191,7 +188,7 @@ function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): LockDe
   return {
     uid,
     version,
-    attribution: isMarked ? markedVerdicts[by] : by,
+    attribution: isMarked && by === 'unknown' ? 'suspected' : by,
     holderPod: podOf(pod, lock),
     holder,
     leaseDurationMs: isMarked ? Math.ceil(leaseMs) : leaseMs,

@@ -16,7 +16,7 @@ import {
   type SharedLockFacts,
 } from '../../core/memory/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
-import { storedHolderPodsMax, encodeFactLine, parseFactLine } from './fact-entry.ts';
+import { storedHolderPodsMax, encodeFactLine, parseFactLine, userSeparator } from './fact-entry.ts';
 import { replicasConfigMapName } from '../replica/presence.ts';
 import { summaryConfigMapName } from '../replica/names.ts';
 
@@ -130,8 +130,27 @@ export function factsInShard(object: ConfigMap | null, lock: LockRef): SharedLoc
   return read === 'broken' ? null : read.facts;
 }
 
+/**
+ * The lines of a shard. The key `facts` has their facts, and the same line of the key `users` has the name of a stranger that ended a lease.
+ * A reader that knows only the first key loses nothing that decides a write.
+ */
 export function shardTextOf(object: ConfigMap | null): string {
-  return object?.data?.['facts'] ?? '';
+  const { facts = '', users } = object?.data ?? {};
+  if (users === undefined) return facts;
+  const names = users.split('\n');
+  const withUser = (line: string, index: number): string =>
+    names[index] ? `${line}${userSeparator}${names[index]}` : line;
+  return facts.split('\n').map(withUser).join('\n');
+}
+
+function shardDataOf(lines: FactLines): Record<string, string> {
+  const parts = [...lines.values()].map(({ line }) => line.split(userSeparator));
+  const facts = parts.map(([first]) => `${first}\n`).join('');
+  const users = parts
+    .map(([, user = '']) => `${user}\n`)
+    .join('')
+    .trimEnd();
+  return { facts, ...(users !== '' && { users }) };
 }
 
 function keyOf(line: string): string {
@@ -217,7 +236,7 @@ export function buildFactShard(
       labels: { ...marks.labels, ...labels },
       ...(resourceVersion !== '' && { resourceVersion }),
     },
-    data: { facts: [...lines.values()].map(({ line }) => `${line}\n`).join('') },
+    data: shardDataOf(lines),
   };
 }
 

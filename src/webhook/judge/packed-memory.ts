@@ -14,7 +14,7 @@ import { stampResolutionMs, type Interval, type ServerMs } from '../../core/time
 
 export interface FlattenedLockMemory
   extends
-    Pick<LockMemory, 'heldAt' | 'unseenUntil' | 'own' | 'known' | 'learntAt'>,
+    Pick<LockMemory, 'heldAt' | 'own' | 'known' | 'learntAt'>,
     Pick<ObservedStoredLock, 'version' | 'stampedAt' | 'term' | 'resumedAt'>,
     Pick<LockState, 'uid' | 'createdAt'>,
     Pick<LockRecord, 'leaseDurationMs' | 'acquireTime' | 'transitions'>,
@@ -39,8 +39,7 @@ export interface FlattenedLockMemory
  * the existing flat object.
  */
 export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | null {
-  const { stored, tombstone, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } =
-    memory;
+  const { stored, tombstone, deleter, heldAt, admitted, own, known, renewTimes, learntAt } = memory;
   if (stored === null || tombstone !== null || deleter !== null || admitted.length > 0) return null;
   const { state, version, since, stampedAt, term, resumedAt } = stored;
   const record = lockRecordOf(state);
@@ -58,7 +57,6 @@ export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | nul
     transitions: record.transitions,
     term,
     resumedAt,
-    unseenUntil,
     own,
     known,
     learntAt,
@@ -115,7 +113,7 @@ export function applyRenewalInPlace(kept: FlattenedLockMemory, state: LockState,
 
 export function unflattenLockMemory(kept: FlattenedLockMemory): LockMemory {
   const { uid, createdAt, holder, leaseDurationMs, acquireTime, transitions, term, version } = kept;
-  const { heldAt, unseenUntil, own, known, learntAt, renewTime, stampedAt, resumedAt } = kept;
+  const { heldAt, own, known, learntAt, renewTime, stampedAt, resumedAt } = kept;
   const renewed = { raw: renewTime, at: kept.renewedAt };
   const record = { holder, leaseDurationMs, renewTime: renewed, acquireTime, transitions };
   const stamps = { entries: [...kept.earlierStamps, lastStampOf(kept)], count: kept.stampCount };
@@ -127,7 +125,6 @@ export function unflattenLockMemory(kept: FlattenedLockMemory): LockMemory {
     tombstone: null,
     deleter: null,
     heldAt,
-    unseenUntil,
     admitted: noAdmittedWrites,
     own,
     known,

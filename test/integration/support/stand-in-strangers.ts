@@ -173,7 +173,7 @@ export function strangersComparedWithWebhook(cluster: () => Cluster, ignored: st
     const name = await create({});
     const { rejection } = await attempt(name, podOn('db-1'), emptied);
     expect(rejection).toContain(
-      `for a new leader, delete its pod or stop its process; if it is dead: lockwarden release lease/${name} -n ${cluster().locks.name} --reason TEXT;`,
+      `for a new leader, stop its process; once it has ended: lockwarden release lease/${name} -n ${cluster().locks.name} --reason TEXT;`,
     );
     expect(rejection).toContain('[lockwarden U11 ');
     expect(

@@ -182,14 +182,11 @@ export class Thefts implements Check {
     const { isWitnessed, isFound } = ledger.term;
     const isPerson = isKubectl(actor.manager);
     const needsPod = !isUnlikeElector(write, victim);
-    // A pod that renews after it was deleted by force cannot be looked up. A person may free its lock even before that.
-    const neededAt = isPerson ? this.#cluster.scheduler.now : victim.at;
-    const isOnRecord = workload.leadingAs(victim.holder).every(({ removedAt }) => removedAt > neededAt);
     return excuseAmong({
       'the policy lets it pass': !rejectsEveryTheft(workload.policy),
       'the identity is shared': needsPod && !identity.startsWith('pod name'),
       'a fault is recent': !protection.isCalm || protection.wasDisturbedAfter(victim.at - 12_000),
-      'the pod of the holder is not known': !isOnRecord || (needsPod && !isWitnessed && !isFound),
+      'the pod of the holder is not known': needsPod && !isWitnessed && !isFound,
       // An operator may keep a lock in the name of such a pod, unless the identity has a UUID. The pod itself may have a kubeconfig.
       'the pod of the holder was only found':
         needsPod && !isWitnessed && (isPerson || identity !== 'pod name and UUID'),

@@ -10,6 +10,8 @@ import { t0, holderPod, pod, user, remove, type RecordOptions } from '../../supp
 import { uuid, podRef, election, change, creation, knowing, contextOf, enforcing } from './writes.ts';
 
 const running = { holderPod, holderProcess: 'running' } as const;
+const waitOrForce =
+  "wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --force --reason TEXT";
 const byKubectl = (held: RecordOptions, next: RecordOptions) => ({
   ...change(held, next, user(), 'kubectl-patch'),
   manager: 'kubectl-patch',
@@ -28,15 +30,22 @@ describe('a person is told to delete the holder’s pod', () => {
   const hint = (held: RecordOptions, known: Partial<KnownHolderPods>) =>
     hintFor('PrematureTakeover', byKubectl(held, { holder: 'b' }), knowing({ ...running, ...known }));
   const byName = 'for a new leader: kubectl delete pod a -n team';
-  const unnamed = 'for a new leader, delete its pod or stop its process';
+  const unnamed = 'for a new leader, stop its process';
 
-  it('by its name while it runs or was not looked up, also if an election does not name it', () => {
-    expect(hint({}, { holderProcess: 'unasked' })).toBe(byName);
+  it('by its name while it runs, also if an election does not name it', () => {
+    expect(hint({}, {})).toBe(byName);
     expect(hint({ holder: uuid }, {})).toBe(byName);
   });
 
-  it('without a name if the pod is gone, or another pod has carried on under the identity', () => {
-    expect(hint({}, { holderProcess: 'abandoned' })).toBe(unnamed);
+  it.each<Partial<KnownHolderPods>>([
+    { isTerminating: true },
+    { holderProcess: 'abandoned' },
+    { holderProcess: 'unknown' },
+  ])('never if it is deleted already, but to wait: %j', (known) => expect(hint({}, known)).toBe(waitOrForce));
+
+  it('never if it was not read, or another pod has carried on under the identity', () => {
+    expect(hint({}, { holderProcess: 'unasked' })).toBe(unnamed);
+    expect(hint({}, { holderProcess: 'unknown', isUnread: true })).toBe(unnamed);
     expect(hint({ holder: uuid }, { takenBy: podRef('first') })).toBe(unnamed);
     expect(hint({ acquired: null }, { holderPod: null })).toBe(unnamed);
   });
@@ -56,13 +65,19 @@ describe('a release', () => {
     expect(hint('PrematureTakeover', byKubectl({}, { holder: 'b' }))).toBe('');
   });
 
-  it('is advised with --force only where nothing else frees the lock', () => {
+  it('is advised with --force only to a person, and after the safe step', () => {
     const ofProcess = { holder: `db-0_${uuid}` };
-    expect(
-      hintFor('ForeignRelease', change(ofProcess, { holder: null }, pod('b'), 'other'), knowing()),
-    ).toContain('--force');
+    expect(hintFor('ForeignRelease', change(ofProcess, { holder: null }, pod('b'), 'other'), knowing())).toBe(
+      '',
+    );
+    expect(hintFor('ForeignRelease', byKubectl(ofProcess, { holder: null }), knowing())).toBe(
+      `for a new leader, stop its process; then ${waitOrForce}`,
+    );
     expect(hintFor('LiveLockDeleted', remove(election(ofProcess)), knowing())).toBe('');
-    expect(hintFor('PrematureRecreation', creation({ holder: 'b' }))).toContain('--force');
+    expect(hintFor('PrematureRecreation', creation({ holder: 'b' }))).toBe('waiting is right');
+    expect(hintFor('PrematureRecreation', { ...creation({ holder: 'b' }), manager: 'kubectl-create' })).toBe(
+      waitOrForce,
+    );
     expect(hintFor('PrematureRecreation', creation({ holder: null }))).toBe('');
   });
 

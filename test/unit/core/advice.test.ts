@@ -26,6 +26,10 @@ type Known = Partial<KnownHolderPods>;
 const uuid = '0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e';
 const running: Known = { holderPod, holderProcess: 'running' };
 const deletePod = 'for a new leader: kubectl delete pod a -n team';
+const reserved =
+  'lease/team/election: lockwarden reserves this deleted lock for at most 14 s, because its holder may still run';
+const waitOrForce =
+  "wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --force --reason TEXT";
 const election = (holder = 'a'): LockState => ({
   ...stored(record({ holder, acquired: t0 - 9_000 }), t0, 'app'),
   createdAt: wholeSecond(t0 - 9_000),
@@ -68,14 +72,22 @@ describe('a person who tries to unseat a leader', () => {
     ['another pod renews', uuid, { holderPod, holderProcess: 'outlived' }],
   ])('is told no pod’s name if %s', (_, holder, known) => {
     expect(messageOf(edit({ holder: 'nobody' }, election(holder)), known)).toContain(
-      'for a new leader, delete its pod or stop its process; [',
+      'for a new leader, stop its process; [',
     );
+  });
+
+  it('hears how long to wait once the pod is deleted, however long the names are', () => {
+    for (const write of [edit({ holder: 'nobody' }), edit({ holder: null }), remove(election(), user())]) {
+      const named = { ...write, lock: { ...write.lock, name: 'x'.repeat(200) } };
+      const message = messageOf(named, { holderPod, holderProcess: 'abandoned' }, { deletion: 'Deny' });
+      expect(message).toContain('expires in at most 14 s; wait until the lease expires');
+    }
   });
 
   it('is told to wait only if nobody renews the lock', () => {
     const patched = (held: RecordOptions) => messageOf(edit({ holder: 'b' }, stored(record(held), t0)), {});
     expect(patched({})).toMatch(/expires in at most 14 s; \[/);
-    expect(patched({ acquired: t0 - 9_000, transitions: null })).toContain('delete its pod');
+    expect(patched({ acquired: t0 - 9_000, transitions: null })).toContain('stop its process');
   });
 
   it('is sent to `release` if the lock is no election', () => {
@@ -100,12 +112,22 @@ describe('the deletion of a live lock', () => {
   it('warns a stranger, and stays audited, also for a policy test', () => {
     const decision = decided(deletion);
     const { warnings = [] } = answerOf('uid', decision).response;
-    expect(warnings).toEqual([
-      `lease/team/election: lockwarden reserves this deleted lock, so a running holder keeps it; ${deletePod}`,
-    ]);
+    expect(warnings).toEqual([`${reserved}; ${deletePod}; then ${waitOrForce}`]);
     expect(decision.violations).toMatchObject([{ reason: 'LiveLockDeleted', enforcement: 'Audit' }]);
     expect(stepOutcomeOf({ status: 200, warnings, audited: ['LiveLockDeleted'] }).kind).toBe('audit');
     expect(stepOutcomeOf({ status: 200, warnings }).kind).toBe('allow');
+  });
+
+  it('does not advise deleting a pod that was deleted by force', () =>
+    expect(decided(deletion, { holderPod, holderProcess: 'abandoned' }).notice).toBe(
+      `${reserved}; ${waitOrForce}`,
+    ));
+
+  it('is rejected with a reason in words under `deletion: Deny`, however long the names are', () => {
+    const named = { ...deletion, lock: { ...deletion.lock, name: 'x'.repeat(200) } };
+    expect(messageOf(named, running, { deletion: 'Deny' })).toContain(
+      'the policy lets only its holder delete a live lock',
+    );
   });
 
   it.each<[string, ...Parameters<typeof decided>]>([
@@ -114,7 +136,6 @@ describe('the deletion of a live lock', () => {
     ['by somebody who may be the holder', deletion, {}],
     ['in a dry run', { ...deletion, dryRun: true }],
     ['after the holder’s end', deletion, { holderPod, holderProcess: 'ended' }],
-    ['after its pod was deleted by force', deletion, { holderPod, holderProcess: 'abandoned' }],
     ['by an exempt user', deletion, running, exempting(['jane'])],
     ['with an exempt candidate', deletion, running, exempting(['system:serviceaccount:team:app'])],
     ['with exempt candidates', deletion, running, exempting([], ['system:serviceaccounts:team'])],

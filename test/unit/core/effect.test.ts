@@ -5,7 +5,7 @@ import { effectOf, endsForeignLease } from '../../../src/core/effect.ts';
 import { withReleasersGroup } from '../../../src/core/holder/identity.ts';
 import { judge } from '../../support/decisions.ts';
 import { t0, holderPod, pod, user, remove, tombstone, type RecordOptions } from '../../support/locks.ts';
-import { uuid, podRef, election, change, creation, knowing, contextOf } from './writes.ts';
+import { uuid, podOnNode, podRef, election, change, creation, knowing, contextOf } from './writes.ts';
 
 const effect = (...given: Parameters<typeof contextOf>) => effectOf(contextOf(...given));
 
@@ -14,14 +14,9 @@ describe('an update of a free lock', () => {
   const command = { ...write, releaseReason: 'it is dead' };
 
   it('ends the protection of the last lease only if it is a release command and is forced', () => {
-    expect(effect(withReleasersGroup(command))).toMatchObject({ kind: 'free', frees: true });
+    expect(effect(withReleasersGroup(command))).toMatchObject({ kind: 'free' });
     expect(effect(command)).toBeNull();
     expect(effect(write, knowing(), { exempt: { usernames: ['jane'], groups: [] } })).toBeNull();
-  });
-
-  it('is remembered under a tombstone, unless a later holder may have been missed', () => {
-    expect(effect(write, knowing({}, { tombstone }))).toMatchObject({ kind: 'free' });
-    expect(effect(write, knowing({}, { tombstone: { ...tombstone, mayBeOver: true } }))).toBeNull();
   });
 });
 
@@ -68,6 +63,23 @@ describe('a renewal', () => {
 
   it('says nothing about its pod if it shortens the lease', () =>
     expect(effect(change({ holder: 'scheduler' }, { durationS: 1 }))).toBeNull());
+});
+
+describe('a pod that takes a lock in the name of a Deployment’s pod', () => {
+  const edge = 'app-7d4b9c8f6d-x2k9p';
+  const podOf = (holder: string, by: Requester) => effect(creation({ holder }, by));
+
+  it.each([edge, `${edge}_${uuid}`])('is not the holder’s pod if it writes %s for another', (holder) =>
+    expect(podOf(holder, podOnNode('cloudcore-0', 'cloud'))).toMatchObject({ pod: null }),
+  );
+
+  it.each([
+    ['that is its own name', podOnNode(edge, 'cloud')],
+    ['its node has that name, as under Cluster API', podOnNode('agent-x7k2b', edge)],
+    ['its token names no node', pod('agent-x7k2b')],
+  ])('is the holder’s pod if %s', (_, by) =>
+    expect(podOf(`${edge}_${uuid}`, by)).toMatchObject({ pod: { name: by.pod?.name } }),
+  );
 });
 
 it('a deletion by another replica is a stranger’s, even if no pod is known and a read was slow', () => {

@@ -47,8 +47,8 @@ describe('the message of a violation', () => {
       facts({ observation: { ageMs: { min, max: Infinity }, stampedAt: null } });
     const early = 'lease/team/election: another identity takes the lock too early; held by `a`; last renewed';
     const deleted =
-      'lease/team/election: it was deleted while held; last held by `a`; expires in at most 12 s; ' +
-      'if it is dead: lockwarden release lease/election -n team --force --reason TEXT';
+      'lease/team/election: it was deleted while held; last held by `a`; last renewed 3 s ago (as lockwarden observed); expires in at most 12 s; ' +
+      'waiting is right';
     expect({
       observed: messageOf(takenAfter(3000), facts({ observation: observedFor(3240) })),
       stamped: messageOf(takenAfter(3000), facts()),
@@ -108,8 +108,8 @@ describe('the message of a violation', () => {
     expect(message.endsWith('nnn...; [lockwarden U15 PrematureTakeover, built-in defaults]')).toBe(true);
   });
 
-  it('names the command that frees a lock to a person who tries to free it, and not to a thief', () => {
-    const command = 'lockwarden release lease/election -n team --reason TEXT';
+  it('names the next step to a person who tries to free it, and not to a thief', () => {
+    const command = 'kubectl delete pod';
     const after = (durationS: number) => {
       const before = stored(record({ holder: 'a', durationS }), t0, 'a');
       const taken = record({ holder: 'b', durationS, renewed: t0 + 1000, transitions: 1 });
@@ -122,7 +122,9 @@ describe('the message of a violation', () => {
       observation: observedFor(1000),
       holderPods: { holderPod, holderProcess: 'running' },
     });
-    expect(messageOf(update(heldByA, freed, user()), known)).toContain(`; to free it by hand: ${command}; [`);
+    expect(messageOf(update(heldByA, freed, user()), known)).toContain(
+      '; for a new leader: kubectl delete pod a -n team; [',
+    );
     expect(messageOf(update(heldByA, freed), known)).not.toContain(command);
     const byCommand = { ...update(heldByA, freed, user()), releaseReason: 'it hangs' };
     const byReleaser = withReleasersGroup(update(heldByA, freed, user()));
@@ -150,8 +152,8 @@ describe('the message of a violation', () => {
   });
 
   it.each([
-    ['kubectl-patch', 'lockwarden release'],
-    ['kubectl-edit', 'lockwarden release'],
+    ['kubectl-patch', 'for a new leader'],
+    ['kubectl-edit', 'for a new leader'],
     ['kubectl-replace', 'a manifest'],
     ['helm', 'a manifest'],
   ])('points %s, which empties a first holder’s lock, to %s', (manager, advice) => {
@@ -225,10 +227,13 @@ describe.each([
     expect(message.endsWith(`; [lockwarden ${rule}, built-in defaults]`)).toBe(true);
   });
 
-  it('has the whole command if the lock was deleted', () => {
+  it('says who has deleted the lock, and how long to wait', () => {
     const write = named(create(stored(record({ holder: 'b' }), t0 + 3000, 'b')));
-    const message = messageOf(write, facts({ tombstone: { ...tombstone, state: held } }));
-    expect(message).toContain(`lockwarden release lease/${name} -n ${namespace} --force --reason TEXT; [`);
+    const endedBy = 'system:serviceaccount:ops:janitor';
+    const message = messageOf(write, facts({ tombstone: { ...tombstone, state: held, endedBy } }));
+    expect(message).toMatch(
+      /deleted by `ops\/janitor` while held; .*; expires in at most 13\d s; waiting is right; \[/,
+    );
     expect(message).toContain(nameEnd);
     if (namespace === 'shop') expect(message.length).toBeLessThanOrEqual(240);
   });

@@ -179,7 +179,7 @@ function releaseNoteOf({ requester, releaseReason }: LoggedHolderChange): Partia
 
 /** The requester's pod as `NAMESPACE/NAME`. The namespace is that of its ServiceAccount, and may not be the lock's. */
 function requesterPodName({ pod, requester }: LoggedHolderChange): string | null {
-  const account = serviceAccountOf({ username: requester, groups: [], pod: null });
+  const account = serviceAccountOf({ username: requester });
   return account === null || pod === null ? null : `${account.namespace}/${pod}`;
 }
 

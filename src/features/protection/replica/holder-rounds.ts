@@ -1,10 +1,11 @@
 /**
- * Finds out, on the leading replica, which holders' pods are gone. No write to the lock shows that, but a theft in two steps passes then.
+ * Finds out, on the leading replica, which holders' pods are gone. No write to the lock shows that, but a mutex may then be freed by others.
  * It reads one pod at a time, because a watch of all pods would cost too much.
  */
 import { processLookupFor } from '../../../core/lookup.ts';
 import type { ProcessLookup } from '../../../core/facts.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { hasStopped } from '../../../core/holder/leading.ts';
 import { holderProcessStateOf, type HolderProcessState } from '../../../core/holder/process.ts';
 import type { LeaderTask } from '../../../election/leader-task.ts';
 import type { Term } from '../../../election/term.ts';
@@ -59,7 +60,7 @@ export class HolderRounds implements LeaderTask {
       if (lookup === null || signal.aborted) continue;
       try {
         const process = await this.#lookUp(lookup, signal);
-        if (process === 'running' || process === 'ended') this.#missing.delete(key);
+        if (process === 'running' || hasStopped(process)) this.#missing.delete(key);
         else this.#missing.set(key, { holder, process });
       } catch (error) {
         logger.debug({ reason: messageOf(error) }, 'holder not looked up');

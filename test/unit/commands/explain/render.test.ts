@@ -57,7 +57,7 @@ describe('explain', () => {
     ['says why a record is unreadable', 'Its record cannot be read (it is not JSON)', { state: unreadable }],
     [
       'advises a forced release for a lock that a stranger deleted',
-      'If the holder is dead: lockwarden release lease/election -n team --force --reason TEXT',
+      "so wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --force --reason TEXT",
       {
         state: null,
         protection: { state: 'Enforcing', gaps: [] },

@@ -24,6 +24,16 @@ function evidenceFor(
   return relationToHolder(holder, change({ holder }, next, by, manager), knowing(known).holderPods).evidence;
 }
 
+function evidenceForMutex(by: Requester) {
+  const write = change({ holder: ofDb0, durationS: 600 }, release, by);
+  return relationToHolder(ofDb0, write, knowing(found('db-0')).holderPods).evidence;
+}
+
+it('a pod that replaces the holder’s under its name inherits no `HOST_UUID`', () => {
+  expect(evidenceFor(ofDb0, release, pod('db-0', 'new'), tookIt)).toBe('another token');
+  expect(evidenceFor('db-0', release, pod('db-0', 'new'), tookIt)).toBe('own name');
+});
+
 describe('a pod that is no longer the last to have written the identity', () => {
   it('is not the holder if a new pod has its name', () => {
     const known = {
@@ -60,15 +70,16 @@ describe('a pod that was found by its name', () => {
     expect(evidenceFor(holder, release, pod('shop'), found('db-0'))).toBe('another name');
   });
 
-  it('does not count against a pod of the same name in another namespace', () => {
+  it('counts against a pod of the same name in another namespace only in a running election', () => {
     const namesake = { ...pod('db-0', 'another uid'), username: 'system:serviceaccount:green:candidate' };
-    expect(evidenceFor(ofDb0, release, namesake, found('db-0'))).toBeNull();
+    expect(evidenceFor(ofDb0, release, namesake, found('db-0'))).toBe('another name');
+    expect(evidenceForMutex(namesake)).toBeNull();
   });
 
-  it('does not count against a pod on a node of the same name, but on one with a part of it', () => {
+  it('lets a pod on a node of the same name free a mutex, but not on one with a part of it', () => {
     const on = (node: string) => ({ ...pod('agent'), pod: { name: 'agent', uid: 'agent', node } });
-    expect(evidenceFor(ofDb0, release, on('db-0.example'), found('db-0'))).toBeNull();
-    expect(evidenceFor(ofDb0, release, on('db'), found('db-0'))).toBe('another name');
+    expect(evidenceForMutex(on('db-0.example'))).toBeNull();
+    expect(evidenceForMutex(on('db'))).toBe('another name');
   });
 });
 
@@ -80,7 +91,6 @@ describe('another replica of the host in the identity', () => {
 
   it('is not assumed if the host may be the writer’s node', () => {
     expect(evidenceFor(ofDb0, release, podOnNode('db-1', 'db-0'))).toBeNull();
-    expect(evidenceFor(ofDb0, release, podOnNode('db-1', 'db-0'), found('db-0'))).toBeNull();
   });
 
   it('is not the host itself, even if a dot in its name hides that it is a pod', () => {

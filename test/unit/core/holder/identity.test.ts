@@ -49,11 +49,11 @@ describe('a requester and the holder `a`', () => {
       'unknown',
     ],
     ['another pod, if the holder’s pod was force-deleted', pod('b'), boundWhile('abandoned'), 'foreign'],
-    ['a person, if the holder’s pod was force-deleted', user(), boundWhile('abandoned'), 'unknown'],
+    ['a person, if the holder’s pod was force-deleted', user(), boundWhile('abandoned'), 'foreign'],
     ['a person, while the holder’s pod runs', user(), boundWhile('running'), 'foreign'],
     ['another pod, before the lookup', pod('b'), boundWhile('unasked'), 'ask'],
     ['another pod, if the holder’s process has ended', pod('b'), boundWhile('ended'), 'unknown'],
-    ['another pod, if the lookup was not answered', pod('b'), boundWhile('unknown'), 'unknown'],
+    ['another pod, if the holder’s is gone without a trace', pod('b'), boundWhile('unknown'), 'foreign'],
     ['a pod that used the holder’s identity', pod('b'), asserted('a'), 'unknown'],
     ['a pod of which nothing is known', pod('b'), emptyDecisionFacts.holderPods, 'unknown'],
     // Assertions belong to pods, so they do not apply to a token without a pod.

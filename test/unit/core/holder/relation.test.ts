@@ -131,20 +131,23 @@ describe.each([t0 - 3_600_000, t0 + 1_000])(
 );
 
 describe('the rejection says what was wrong, and what ends the wait', () => {
-  it.each<Case>([{}, { change: shorter }, onNode, { known: found }])('of a release: %j', (given) => {
-    const known = facts({ serverNow: at(t0 + 1_000), holderPods: given.known ?? {} });
-    for (const name of ['election', 'a-long-name-of-an-election.operators.example.com']) {
-      const write = writeOf(given);
-      const { outcome, violations } = decide(
-        { ...write, lock: { ...write.lock, name } },
-        known,
-        builtInDefaults,
-      );
-      expect(outcome).toBe('Deny');
-      expect(violations[0]?.message).toContain('only the program that renews it may end its lease');
-      expect(violations[0]?.message).toContain(`lockwarden release lease/${name} -n team --force`);
-    }
-  });
+  it.each<Case>([{}, { change: shorter }, onNode, { known: { ...found, holderProcess: 'abandoned' } }])(
+    'of a release: %j',
+    (given) => {
+      const known = facts({ serverNow: at(t0 + 1_000), holderPods: given.known ?? {} });
+      for (const name of ['election', 'a-long-name-of-an-election.operators.example.com']) {
+        const write = writeOf(given);
+        const { outcome, violations } = decide(
+          { ...write, lock: { ...write.lock, name } },
+          known,
+          builtInDefaults,
+        );
+        expect(outcome).toBe('Deny');
+        expect(violations[0]?.message).toContain('only the program that renews it may end its lease');
+        expect(violations[0]?.message).toContain(`lockwarden release lease/${name} -n team --force`);
+      }
+    },
+  );
 
   it('of a successor after a deletion, for one lease', async () => {
     const world = new World();
@@ -153,7 +156,7 @@ describe('the rejection says what was wrong, and what ends the wait', () => {
     await world.write(user(), { holder: identity, acquired: t0 });
     await world.delete(user());
     const { decision } = await world.write(user(), { holder: 'next' });
-    expect(decision.violations[0]?.message).toMatch(/was deleted while held.*lockwarden release .* --force/);
+    expect(decision.violations[0]?.message).toMatch(/was deleted by `jane` while held.*waiting is right/);
     world.advance(15_000);
     expect((await world.write(user(), { holder: 'next' })).allowed).toBe(true);
   });
@@ -177,8 +180,13 @@ it.each<[string, string, Case]>([
   ['a pod of another workload', 'unknown', { ...sibling, by: pod('billing-7d4b9c8f6d-b4n7q') }],
   ['another replica, during a slow read', 'foreign', { ...sibling, known: unread }],
   [
-    'a pod that may share a UUID, during a slow read',
+    'a pod that may share the UUID of a mutex, during a slow read',
     'unknown',
+    { ...sibling, known: unread, held: { ...bareUuid, durationS: 600 } },
+  ],
+  [
+    'a pod against the UUID of an election, during a slow read',
+    'foreign',
     { ...sibling, known: unread, held: bareUuid },
   ],
   ['kubectl against a UUID, during a slow read', 'foreign', { known: unread, held: bareUuid }],

@@ -51,11 +51,11 @@ it('a write can have led to a state only if it replaced a version since the last
   expect(writes.admittedClaims(claims, previous, { ...held, version: null })).toEqual(claims);
 });
 
-it('a free lock is explained only by a write of the same content to the same object', () => {
+it('a forced release is recognised only by a write of the same content to the same object', () => {
   const free = version(11, { holder: null });
   const freeWrite = { kind: 'free', uid: free.uid, replaces: 10, traces: writes.tracesOf(free), at } as const;
   const states = [free, version(11, { holder: null, transitions: 1 }), { ...free, uid: 'new' }];
-  expect(states.map((state) => writes.isAdmittedAsFree([freeWrite], null, state))).toEqual([
+  expect(states.map((state) => writes.isFreedByForce([freeWrite], null, state))).toEqual([
     true,
     false,
     false,

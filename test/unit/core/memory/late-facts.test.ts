@@ -70,14 +70,14 @@ describe('a deletion that another replica reports', () => {
     ['a renew time', { renewed: t0, acquired: null }],
     ['an acquire time', { acquired: t0 }],
     ['a transition', { transitions: 1 }],
-  ])('only causes warnings if a listed free lock has %s', (_, trace) => {
+  ])('protects a listed free lock, although a thief has given it %s', (_, trace) => {
     const list = listed(version(25, { ...empty, ...trace }, 'new'));
     for (const steps of [
       [theft, list],
       [list, theft],
       [watched(held), disappeared, theft, list],
     ])
-      expect(factsAfter(steps, recreation).tombstone).toMatchObject({ mayBeOver: true });
+      expect(factsAfter(steps, recreation).tombstone).toMatchObject({ attribution: 'other' });
   });
 
   it.each<[string, Step[]]>([
@@ -328,12 +328,10 @@ describe('the deleter of a terminating lock', () => {
       'suspected',
     ],
     ['is suspected after a renewal if nobody saw the deletion', [begun, ending(renewed)], 'suspected'],
-  ])('%s', (_, steps, deleter) => expect(after([watched(held), ...steps]).deleter).toBe(deleter));
+  ])('%s', (_, steps, deleter) => expect(after([watched(held), ...steps]).deleter?.by).toBe(deleter));
 });
 
 describe('a state from a list or a request', () => {
-  const free = (number: number) => version(number, { holder: null });
-
   it('is no sign of a restore, unless a list goes back', () => {
     const memory = after([watched(held), watched(renewed)]);
     const timesAfter = (state: LockState, source: LockStateSource) =>
@@ -342,14 +340,6 @@ describe('a state from a list or a request', () => {
     expect(timesAfter(renewed, 'list')).toBe(2);
     expect(timesAfter(held, 'request')).toBe(2);
     expect(timesAfter(held, 'list')).toBe(1);
-  });
-
-  it('may hide a holder of a free lock, unless it is known already or was admitted', () => {
-    const freeWrite: Step = (memory) =>
-      afterAdmission(memory, { kind: 'free', ...anyBasis, traces: tracesOf(free(12)) }, now);
-    expect(after([watched(free(11)), listed(free(12))]).unseenUntil).toBe(12);
-    expect(after([watched(free(11)), listed(free(11))]).unseenUntil).toBe(0);
-    expect(after([watched(free(11)), freeWrite, listed(free(12))]).unseenUntil).toBe(0);
   });
 });
 
@@ -366,7 +356,7 @@ it('a renewal that was seen stored gets no second author', () => {
 it('a forced release of a free lock frees nothing once the lock is held or another holder has released it', () => {
   const verdictAfter = (first: LockState, next: LockState) => {
     const forced: Step = (memory) =>
-      afterAdmission(memory, { kind: 'free', ...anyBasis, traces: tracesOf(next), frees: true }, now);
+      afterAdmission(memory, { kind: 'free', ...anyBasis, traces: tracesOf(next) }, now);
     return after([watched(first), theft, forced, watched(next)]).known.deleted?.attribution;
   };
   const free = (number: number) => version(number, { holder: null });
@@ -386,7 +376,7 @@ it.each([
     (each) =>
       afterAdmission(each, { kind: 'ended', state: held, attribution: 'other', keepsObject: true }, now),
     watched(emptied),
-    (each) => afterAdmission(each, { kind: 'free', ...anyBasis, traces: tracesOf(freed), frees: true }, now),
+    (each) => afterAdmission(each, { kind: 'free', ...anyBasis, traces: tracesOf(freed) }, now),
     (each) => nextLockMemory(each, { kind: 'shown', state: freed, source: 'watch', at: now, serverNow }),
   ]);
   expect(memory).toMatchObject({ tombstone: { by: 'system' }, own: { deleted } });

@@ -62,7 +62,6 @@ describe('a lock that was never seen', () => {
       stored: null,
       tombstone: null,
       deleter: null,
-      unseenUntil: 0,
       admitted: [],
       renewTimes: [],
       heldAt: 0,

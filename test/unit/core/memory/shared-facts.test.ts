@@ -52,8 +52,9 @@ const assertion: fc.Arbitrary<HolderPodFact> = fc.record({
 const deletion: fc.Arbitrary<LockDeletionFact> = fc
   .record({
     version: fc.integer({ min: 1, max: 4 }),
-    attribution: fc.constantFrom('holder', 'system', 'other', 'unknown', 'presumed', 'suspected'),
+    attribution: fc.constantFrom('holder', 'system', 'other', 'unknown', 'suspected'),
     holderPod: fc.option(fc.constantFrom(podRef('a'), podRef('b'))),
+    endedBy: fc.constantFrom('alex', 'jane'),
     expiredBy: fc.integer({ min: 0, max: 3 }).map(serverMs),
   })
   .map((each) => ({ ...deleted('other'), ...each, uid: `uid-${each.version}` }));

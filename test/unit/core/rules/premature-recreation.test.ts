@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { LeaseTombstone, KnownHolderPods, DecisionFacts } from '../../../../src/core/facts.ts';
 import { releaseOfTombstone } from '../../../../src/core/rules/premature-recreation.ts';
 import { judge, clausesOf } from '../../../support/decisions.ts';
-import { t0, record, stored, holderPod, pod, user, tombstone } from '../../../support/locks.ts';
+import { t0, record, stored, holderPod, user, tombstone } from '../../../support/locks.ts';
 import { uuid, election, change, creation, knowing, enforcing, contextOf } from '../writes.ts';
 
 const mutex = stored(record({ holder: uuid }), t0);
@@ -24,6 +24,10 @@ describe('a new holder of a deleted lock', () => {
       'the report on the deleter is late, and no pod is known',
       deleted({}, { attribution: 'awaited', holderPod: null }),
     ],
+    [
+      'the report is late, and the pod is gone',
+      deleted({ holderProcess: 'unknown' }, { attribution: 'awaited' }),
+    ],
     ['the pod that the identity names cannot be read', deleted(unread, {})],
     ['the pod of a running election cannot be read', deleted(unread, { state: election({ holder: uuid }) })],
   ])('is rejected if %s', (_, known) =>
@@ -31,25 +35,17 @@ describe('a new holder of a deleted lock', () => {
   );
 
   it.each<[string, DecisionFacts]>([
-    [
-      'the report is late, and the lookup has no result',
-      deleted({ holderProcess: 'unknown' }, { attribution: 'awaited' }),
-    ],
     ['the deleter is only suspected, and no pod is known', deleted(unread, { holderPod: null })],
     ['the pod that took a mutex cannot be read', deleted(unread, { state: mutex })],
   ])('gets a warning if %s', (_, known) =>
     expect(clausesOf(judge(creation({ holder: 'b' }), known))).toEqual(['C3 Warn']),
   );
 
-  it('gets only a warning if it runs in the last holder’s pod', () =>
-    expect(clausesOf(judge(creation({ holder: 'new' }, pod('a')), deleted(outlived, {})))).toEqual([
-      'C3 Warn',
-    ]));
-
-  it('may use the last holder’s identity if the lock may have been held and released since', () => {
-    const running = { holderProcess: 'running' } as const;
-    expect(clausesOf(judge(creation({ holder: 'a' }), deleted(running, {})))).toEqual(['C3 Deny']);
-    expect(clausesOf(judge(creation({ holder: 'a' }), deleted(running, { mayBeOver: true })))).toEqual([]);
+  it('is rejected under the last holder’s identity, whatever has happened to that pod', () => {
+    for (const holderProcess of ['running', 'abandoned', 'unknown'] as const)
+      expect(clausesOf(judge(creation({ holder: 'a' }), deleted({ holderProcess }, {})))).toEqual([
+        'C3 Deny',
+      ]);
   });
 });
 

@@ -173,20 +173,16 @@ const removals: readonly Case[] = [
 
 const foreignWrites: readonly Case[] = [
   ...(['running', 'unknown'] as const).flatMap((holderProcess): Case[] => {
-    const causes = holderProcess === 'running' ? 'Deny' : 'Warn';
-    const summary =
-      holderProcess === 'running'
-        ? release
-        : `${release} (whether the holder's process still runs is not known)`;
+    const summary = holderProcess === 'running' ? release : `${release} (its process may outlive its pod)`;
     const known = liveWith({ holderProcess });
     return [
       {
-        code: `U11 ForeignRelease ${causes}`,
+        code: 'U11 ForeignRelease Deny',
         summary,
         write: update(heldByA, then({ holder: null })),
         known,
       },
-      { code: `U6 ForeignRelease ${causes}`, summary, write: update(heldByA, then({ durationS: 1 })), known },
+      { code: 'U6 ForeignRelease Deny', summary, write: update(heldByA, then({ durationS: 1 })), known },
     ];
   }),
   {
@@ -215,7 +211,7 @@ const foreignWrites: readonly Case[] = [
   },
   {
     code: 'U11 ForeignRelease Deny',
-    summary: `${release} (the holder's pod was deleted, but its process may run on)`,
+    summary: `${release} (its process may outlive its pod)`,
     write: update(heldByA, then({ holder: null })),
     known: liveWith({ holderProcess: 'abandoned' }),
   },
@@ -234,14 +230,14 @@ const foreignWrites: readonly Case[] = [
   },
   {
     code: 'D4 LiveLockDeleted Deny',
-    summary: deletion,
+    summary: 'the policy lets only its holder delete a live lock',
     write: remove(heldByA, user()),
     known: live,
     settings: strictDeletion,
   },
   {
     code: 'D4 LiveLockDeleted Deny',
-    summary: `${deletion} (by another pod than its holder's)`,
+    summary: "the policy lets only its holder delete a live lock (by another pod than its holder's)",
     write: remove(heldByA),
     known: liveWith({ holderProcess: 'running' }),
     settings: strictDeletion,

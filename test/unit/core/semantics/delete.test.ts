@@ -47,9 +47,9 @@ describe('D2: cleanup by the control plane', () => {
 
     it.each([
       ['running', 'other'],
-      ['unknown', 'suspected'],
+      ['unknown', 'other'],
       ['ended', 'system'],
-      ['abandoned', 'system'],
+      ['abandoned', 'other'],
     ] as const)(
       'D2: deletes a live lock whose holder’s process is %s, which counts as %s',
       (holderProcess, attribution) =>
@@ -135,6 +135,7 @@ describe('D4: another deletes a live lock', () => {
       kind: 'ended',
       state: heldByA,
       attribution: 'other',
+      endedBy: pod('b').username,
     });
   });
 

@@ -365,11 +365,15 @@ describe('U9 to U11: release', () => {
     expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null });
   });
 
-  it('U11: a pod that was deleted by force may still run: another pod is rejected, a person is not', () => {
-    const known = liveWhile('abandoned');
-    expect(reasonsOf(judge(update(heldByA, released), known))).toEqual(['U11 ForeignRelease Deny']);
-    expect(judge(update(heldByA, released, user()), known).violations).toEqual([]);
-  });
+  it.each(['abandoned', 'unknown'] as const)(
+    'U11: a pod that is %s may still run, so pods and people are rejected',
+    (process) => {
+      for (const by of [pod('b'), user()])
+        expect(reasonsOf(judge(update(heldByA, released, by), liveWhile(process)))).toEqual([
+          'U11 ForeignRelease Deny',
+        ]);
+    },
+  );
 
   it('U11: a person without a pod is rejected while the holder’s pod runs', () => {
     const known = liveWhile('running');
@@ -406,9 +410,11 @@ describe('U9 to U11: release', () => {
     expect(judge(update(heldByA, released, pod('a', 'new')), known).violations).toEqual([]);
   });
 
-  it('U11: allowed with a warning when the question was not answered', () => {
-    const known = liveWhile('unknown');
-    expect(reasonsOf(judge(update(heldByA, released), known))).toEqual(['U11 ForeignRelease Warn']);
+  it('U11: allowed with a warning if the pod that took a mutex for a task is gone without a trace', () => {
+    const mutex = stored(record({ holder: 'a', durationS: 600 }), t0, 'a');
+    expect(reasonsOf(judge(update(mutex, released), liveWhile('unknown')))).toEqual([
+      'U11 ForeignRelease Warn',
+    ]);
   });
 });
 

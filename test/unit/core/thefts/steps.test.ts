@@ -298,9 +298,9 @@ describe('a thief on a busy API server, whose pod lookups time out', () => {
     expect((await world.write(thief, { holder: 'b', transitions: 2 })).decision.violations).toEqual([]);
   });
 
-  it('may renew for the holder, even with a longer lease', async () => {
+  it('may not lengthen the holder’s lease', async () => {
     const world = await heldWorld(slow);
-    expect((await world.write(thief, { holder: 'a', acquired: t0, durationS: 60 })).allowed).toBe(true);
+    expect((await world.write(thief, { holder: 'a', acquired: t0, durationS: 60 })).allowed).toBe(false);
     expect(world.questions).toBe(1);
   });
 });
@@ -377,7 +377,7 @@ describe('well-behaved clients', () => {
   });
 });
 
-it('a thief who makes up the traces of a holder is rejected if the watch catches up during the lookup', async () => {
+it('a thief who makes up the traces of a holder is rejected by a replica whose watch is late', async () => {
   const world = new World({ replicas: ['A', 'B'] });
   world.livingPods.add('a');
   await world.at('A').write(holder, { holder: 'a' });
@@ -385,20 +385,19 @@ it('a thief who makes up the traces of a holder is rejected if the watch catches
   world.shareWithAll();
   const madeUp = { ...stored(record({ holder: null, transitions: 1 }), t0), uid: 'new' };
   world.state = { ...madeUp, version: 103 };
-  expect(ruleOf(await world.at('B').attempt(thief, { holder: 'b', transitions: 2 }))).toBe('U3 Warn');
-  const duringLookup = world.at('B').attempt(thief, { holder: 'b', transitions: 2 });
-  world.store(madeUp);
-  expect(ruleOf(await duringLookup)).toBe('U3 Deny');
+  expect(ruleOf(await world.at('B').attempt(thief, { holder: 'b', transitions: 2 }))).toBe('U3 Deny');
 });
 
-it('a candidate that must wait for a deleted lock is told how to free it', async () => {
-  const world = new World();
+it('a standby hears at each replica who deleted the lock, and that waiting is right', async () => {
+  const world = new World({ replicas: ['A', 'B'] });
   world.livingPods.add('a');
-  await world.write(holder, { holder: 'a', durationS: 900 });
-  await world.delete(user());
-  const message = async () => (await world.write(thief, { holder: 'b' })).decision.violations[0]?.message;
-  const advice = '; if it is dead: lockwarden release lease/election -n team --force --reason TEXT; [';
-  expect(await message()).toContain(advice);
-  world.advance(880_000);
-  expect(await message()).toContain(advice);
+  await world.at('A').write(holder, { holder: 'a', durationS: 900 });
+  await world.at('A').delete(user('system:serviceaccount:ops:janitor'));
+  world.shareWithAll();
+  for (const replica of ['A', 'B']) {
+    const { violations } = await world.at(replica).attempt(thief, { holder: 'b' });
+    expect(violations[0]?.message).toMatch(
+      /deleted by `ops\/janitor` while held.* 900 s; waiting is right; \[/,
+    );
+  }
 });

@@ -303,7 +303,13 @@ describe('a theft now', () => {
       'Partial NoRenewTime StripStampsAndTake',
       { record: record({ holder: 'a', renewed: null, acquired: t0 }) },
     ],
-    ['if the holder’s pod is gone', `Partial HolderPodGone ${twoSteps}`, { holderProcess: 'unknown' }],
+    ['if the holder’s pod was deleted by force', 'Enforcing', { holderProcess: 'abandoned' }],
+    ['if the holder’s pod is gone', 'Enforcing', { holderProcess: 'unknown' }],
+    [
+      'if the pod that took a mutex is gone',
+      `Partial HolderPodGone ${twoSteps}`,
+      { holderProcess: 'unknown', record: record({ holder: 'a', durationS: 600 }) },
+    ],
     [
       'if a condition forbids every write to a live lock, but cannot stop the garbage collector',
       'Partial HolderUnknown DeleteAndCreate',
@@ -647,4 +653,36 @@ it('the stand-in is not claimed in a namespace that its binding leaves out', () 
   };
   expect(whileDown('other')).toEqual(['Switch', undefined]);
   expect(whileDown('other', lock.namespace)).toEqual(['Nothing', 'NotBound']);
+});
+
+describe('a lock that a pod keeps for others', () => {
+  const operator = { ...pod, name: 'operator', uid: 'operator' };
+
+  /** `earlier` is the holder that the operator wrote before, and `renewer` the pod that has renewed `db-1` since. */
+  function protectionAfter(earlier: string, renewer: typeof pod, spec: LockPolicySpec = {}) {
+    const [installation, target, settings] = argumentsOf({
+      spec,
+      record: { holder: 'db-1' },
+      podName: renewer.name,
+    });
+    const [last] = target.memory.known.holderPodFacts;
+    const first = { ...last!, version: 5, holder: earlier, pod: operator };
+    const known = { holderPodFacts: [first, { ...last!, pod: renewer }], deleted: null };
+    return protectionOf(installation, { ...target, memory: { ...target.memory, known } }, settings);
+  }
+
+  it.each([
+    ['has handed it on', 'db-0', operator],
+    ['has appointed the pod that renews it', 'db-1', { ...pod, name: 'db-1' }],
+  ])('is not called protected if that pod %s, unless a policy forbids handing on', (_, earlier, renewer) => {
+    const { state, gaps } = protectionAfter(earlier, renewer);
+    expect([state, gaps[0]]).toEqual([
+      'WarningOnly',
+      { cause: 'KeptForOthers', ways: ['Take'], subjects: [`${pod.namespace}/operator`] },
+    ]);
+    const strict = protectionAfter(earlier, renewer, {
+      rules: [{ reason: 'HandedOn', enforcement: 'Deny' }],
+    });
+    expect(strict.gaps.flatMap(({ ways }) => ways)).not.toContain('Take');
+  });
 });

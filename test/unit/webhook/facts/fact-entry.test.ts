@@ -8,7 +8,12 @@ import {
   type LockDeletionFact,
   type SharedLockFacts,
 } from '../../../../src/core/memory/shared-facts.ts';
-import { serverMs } from '../../../../src/core/time/time.ts';
+import {
+  buildFactShard,
+  factsInShard,
+  mergeFactsIntoLines,
+} from '../../../../src/webhook/facts/fact-shard.ts';
+import { monotonicMs, serverMs } from '../../../../src/core/time/time.ts';
 import {
   storedHolderPodsMax,
   storableFacts,
@@ -44,18 +49,34 @@ const deleted = (more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
 });
 
 describe('a line', () => {
-  it.each([
-    ['presumed', 'other'],
-    ['suspected', 'unknown'],
-  ] as const)('stores `%s` as `%s`', (attribution, word) => {
-    const factsOf = (by: LockDeletionFact['attribution']) => ({
+  it('stores `suspected` as `unknown` with a mark, which means nothing beside another word', () => {
+    const factsOf = (attribution: LockDeletionFact['attribution']) => ({
       holderPodFacts: [],
-      deleted: deleted({ attribution: by }),
+      deleted: deleted({ attribution }),
     });
-    const line = encodeFactLine(lock, factsOf(attribution))!;
-    expect(line).toBe(encodeFactLine(lock, factsOf(word))!.replace(',15000,', ',14999.5,'));
-    expect(parseFactLine(line)).toEqual({ lock, facts: factsOf(attribution) });
-    expect(parseFactLine(line.replace(word, 'system'))).toEqual({ lock, facts: factsOf('system') });
+    const line = encodeFactLine(lock, factsOf('suspected'))!;
+    expect(line).toBe(encodeFactLine(lock, factsOf('unknown'))!.replace(',15000,', ',14999.5,'));
+    expect(parseFactLine(line)).toEqual({ lock, facts: factsOf('suspected') });
+    for (const word of ['system', 'other'] as const)
+      expect(parseFactLine(line.replace('unknown', word))).toEqual({ lock, facts: factsOf(word) });
+  });
+
+  it('keeps any name of the user who ended the lease, in a key of the shard that decides nothing', () => {
+    const facts = { holderPodFacts: [], deleted: deleted({ endedBy: 'a\tb\n"c" ' }) };
+    const other = { ...lock, name: 'other' };
+    const changes = [
+      { lock: other, facts: { ...facts, deleted: deleted() } },
+      { lock, facts },
+    ];
+    const shard = buildFactShard(
+      'shard',
+      'own',
+      mergeFactsIntoLines(new Map(), changes, monotonicMs(0)).lines,
+    );
+    expect(factsInShard(shard, lock)).toEqual(facts);
+    expect(factsInShard(shard, other)?.deleted).toEqual(deleted());
+    expect(factsInShard({ data: { facts: shard.data!['facts']! } }, lock)?.deleted).toEqual(deleted());
+    expect(shard.data!['facts']).not.toContain('\t');
   });
 
   it('has a compact, stable format', () => {
