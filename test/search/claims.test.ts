@@ -2,10 +2,12 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { read } from '../project/style/tree.ts';
-import { cases } from '../support/effort.ts';
+import { cases, isTrial } from '../support/effort.ts';
 import { seed } from '../support/seed.ts';
+import { fates } from './fates.ts';
 import { identities, neighbours, thiefNames, workloads, type Holder, type WriterName } from './holders.ts';
 import {
+  afterFate,
   afterStep,
   findHarm,
   isCalledProtected,
@@ -60,6 +62,76 @@ it('a lock is called protected if and only if no three writes give it a second h
     [{ ...firstDay, countsTransitions: false }],
   ];
   await fc.assert(fc.property(anyHolder, isClaimTrue), { seed, examples, numRuns: cases(40, 600) });
+});
+
+describe('whatever happens to the holder’s pod', () => {
+  const endings: readonly StepName[] = [
+    'releases it',
+    'empties it',
+    'deletes it',
+    'shortens the lease',
+    'creates it empty',
+    'creates it released',
+  ];
+  const mayRun = fates.filter((fate) => fate !== 'has ended');
+  const anyElection = anyHolder.map((holder): Holder => ({
+    ...holder,
+    login: holder.wasThereFirst ? holder.login : 'token',
+    hasRenewed: true,
+    countsTransitions: true,
+    durationS: Math.min(holder.durationS ?? 0, 137),
+  }));
+
+  it('no stranger ends a protected election, even if new replicas start in between', async () => {
+    const isKept = async (
+      holder: Holder,
+      fate: (typeof mayRun)[number],
+      rolloutAfter: number | null,
+    ): Promise<void> => {
+      const scene = await sceneOf(holder);
+      fc.pre(isCalledProtected(scene));
+      // A pod that inherits the holder's whole identity is the holder.
+      const isInherited = scene.writers['the replacement'].identity === scene.own.holder;
+      const replacement =
+        fate === 'is replaced under its name' && !isInherited ? (['the replacement'] as const) : [];
+      // New replicas know only what an edited lock shows. Stamps, a token and a pod's name make up for that (rare-cases.md).
+      const needsMemory = holder.wasThereFirst || holder.isCreatedEmpty || holder.identity === 'UUID';
+      const mayBeDisguised = rolloutAfter !== null && needsMemory;
+      const harm = await findHarm(afterFate(scene, fate), {
+        thieves: [...thiefNames, 'the collector', ...replacement],
+        length: isTrial ? 3 : 2,
+        rolloutAfter,
+        isAllowed: (step) => !mayBeDisguised || endings.includes(step),
+      });
+      expect(harm).toBeNull();
+    };
+    const examples: Parameters<typeof isKept>[] = [
+      [usual, 'is deleted by force', null],
+      [usual, 'is gone without a trace', 1],
+      [usual, 'runs', 2],
+      [{ ...usual, isCreatedEmpty: true }, 'runs', 2],
+      [{ ...usual, identity: 'UUID' }, 'is gone without a trace', null],
+      [{ ...usual, workload: 'StatefulSet' }, 'is replaced under its name', null],
+      [firstDay, 'is deleted by force', 1],
+    ];
+    const property = fc.property(
+      anyElection,
+      fc.constantFrom(...mayRun),
+      fc.constantFrom(null, 0, 1, 2),
+      isKept,
+    );
+    await fc.assert(property, { seed, examples, numRuns: cases(24, 300) });
+  });
+
+  it.each(['kubectl', 'a rival', 'the collector'] as const)(
+    '%s frees the lock once the holder has ended',
+    async (by) => {
+      for (const holder of [usual, firstDay]) {
+        const scene = await afterStep(afterFate(await sceneOf(holder), 'has ended'), by, 'deletes it');
+        expect(scene !== null && (await isTaken(scene))).toBe(true);
+      }
+    },
+  );
 });
 
 const byHand: Holder = { ...usual, identity: 'node', login: 'kubectl', hasRenewed: false, durationS: 600 };

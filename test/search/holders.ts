@@ -1,5 +1,7 @@
-/** The holders whose locks `sequences.ts` tries to steal, and the four writers around each. */
+/** The holders whose locks `sequences.ts` tries to steal, and the writers around each. */
+import { garbageCollectorUser } from '../../src/core/holder/identity.ts';
 import type { LockKind, Requester } from '../../src/core/lock.ts';
+import { replacementUid } from './fates.ts';
 import { namespace } from './writes.ts';
 
 /** The names of the leader's pod and of its rival's. */
@@ -46,7 +48,8 @@ export interface Holder {
 }
 
 export const thiefNames = ['a rival', 'another workload', 'a kubeconfig', 'kubectl'] as const;
-export type WriterName = 'the holder' | (typeof thiefNames)[number];
+/** The collector only deletes, and the replacement is the pod that gets the name of the holder's. */
+export type WriterName = 'the holder' | 'the collector' | 'the replacement' | (typeof thiefNames)[number];
 
 export interface Writer {
   readonly requester: Requester;
@@ -58,9 +61,9 @@ export interface Writer {
 export function writersAround(holder: Holder): Readonly<Record<WriterName, Writer>> {
   const manager = holder.login === 'kubectl' ? 'kubectl-create' : 'manager';
   const userOf = (username: string): Requester => ({ username, groups: [], pod: null });
-  const podOf = (account: string, pod: { name: string; node: string }): Requester => ({
+  const podOf = (account: string, pod: { name: string; node: string; uid?: string }): Requester => ({
     ...userOf(`system:serviceaccount:${namespace}:${account}`),
-    pod: { ...pod, uid: pod.name },
+    pod: { uid: pod.name, ...pod },
   });
   const candidateOf = (index: 0 | 1): Writer => {
     const name = workloads[holder.workload][index];
@@ -68,8 +71,15 @@ export function writersAround(holder: Holder): Readonly<Record<WriterName, Write
       holder.login === 'token' ? podOf('orders', { name, node: nodes[index] }) : userOf('orders');
     return { requester, manager, identity: identities[holder.identity](name, index) };
   };
+  const [name] = workloads[holder.workload];
   return {
     'the holder': candidateOf(0),
+    'the replacement': {
+      requester: podOf('orders', { name, node: nodes[1], uid: replacementUid }),
+      manager,
+      identity: identities[holder.identity](name, 1),
+    },
+    'the collector': { requester: userOf(garbageCollectorUser), manager, identity: '' },
     'a rival': candidateOf(1),
     'another workload': { requester: podOf('tool', neighbours[holder.neighbour]), manager, identity: 'tool' },
     'a kubeconfig': { requester: userOf('imitator'), manager, identity: 'imitator' },

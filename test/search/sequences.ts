@@ -1,16 +1,24 @@
 /**
- * Plays every short sequence of writes by several thieves against one holder, on two healthy replicas. `search.ts` has one thief at a
- * time, and faults instead.
+ * Plays every short sequence of writes by several thieves against one holder, on two healthy replicas. Something may happen to the holder's
+ * pod first, and new replicas may start in between. `search.ts` has one thief at a time, and faults instead.
  */
 import { hash } from 'node:crypto';
+import type { ProcessLookup } from '../../src/core/facts.ts';
 import { guessPodNames } from '../../src/core/holder/holder-pod.ts';
 import type { LockWrite } from '../../src/core/lock.ts';
 import { nextLockMemory } from '../../src/core/memory/lock-memory.ts';
+import {
+  mergeSharedFacts,
+  noSharedLockFacts,
+  type SharedLockFacts,
+} from '../../src/core/memory/shared-facts.ts';
 import { holderPodsOf } from '../../src/core/memory/stored.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { protectionWhileCalled } from '../../src/features/protection/protection.ts';
+import { encodeFactLine, parseFactLine } from '../../src/webhook/facts/fact-entry.ts';
 import { t0 } from '../support/locks.ts';
 import { afterEdit, stateOfEdited, type EditedLock } from './edited-lock.ts';
+import { lookUp, type PodFate } from './fates.ts';
 import {
   thiefNames,
   workloads,
@@ -33,7 +41,12 @@ export interface Scene {
   readonly own: Fields;
   /** The first gets the next write. They take turns. */
   readonly replicas: readonly replicas.Replica[];
+  /** The facts that replicas have published. */
+  readonly shared: SharedLockFacts;
+  readonly pod: PodFate;
 }
+
+const lockOf = ({ kind }: Holder) => ({ kind, namespace, name: 'election' });
 
 type Change = Fields | 'delete' | 'clear the stamps';
 type Step = (old: Fields, nowMs: number) => Change;
@@ -94,11 +107,27 @@ export async function sceneOf(holder: Holder): Promise<Scene> {
     object: null,
     own,
     replicas: wasThereFirst ? [] : pair,
+    shared: noSharedLockFacts,
+    pod: { fate: 'runs', name: workloads[holder.workload][0], startedAtMs: t0, atMs: t0, version: 0 },
   };
   if (holder.isCreatedEmpty) scene = (await afterChange(scene, 'kubectl', noFields, true))!;
   scene = (await afterChange(scene, 'the holder', own))!;
   if (wasThereFirst) scene = withPodFound({ ...scene, replicas: pair.map((each) => listed(each, scene)) });
   return holder.hasRenewed ? (await afterRenewal(later(scene, 2_000)))! : scene;
+}
+
+/** The scene after something has happened to the holder's pod. */
+export function afterFate(scene: Scene, fate: PodFate['fate']): Scene {
+  const version = scene.version + 1;
+  return { ...scene, version, pod: { ...scene.pod, fate, atMs: scene.nowMs, version } };
+}
+
+/** The scene after a rollout. The new replicas know only the lock, and the facts as their ConfigMap stores them. */
+function afterRollout(scene: Scene): Scene {
+  const line = parseFactLine(encodeFactLine(lockOf(scene.holder), scene.shared) ?? '');
+  if (line === 'broken') throw new Error('the facts cannot be stored');
+  const started = replicas.afterSharing(listed(replicas.newReplica, scene), line.facts, scene.nowMs);
+  return { ...scene, replicas: [started, started] };
 }
 
 function listed(replica: replicas.Replica, { object, nowMs }: Scene): replicas.Replica {
@@ -115,7 +144,14 @@ function withPodFound(scene: Scene): Scene {
     const pod = { namespace, name, uid: name };
     return { ...replica, memory: nextLockMemory(replica.memory, { kind: 'found', stored, pod }) };
   });
-  return { ...scene, replicas: found };
+  return informed({ ...scene, replicas: found });
+}
+
+/** Lets each replica publish its facts, and read those of the other. */
+function informed(scene: Scene): Scene {
+  const shared = scene.replicas.reduce((all, { memory }) => mergeSharedFacts(all, memory.own), scene.shared);
+  const pair = scene.replicas.map((each) => replicas.afterSharing(each, shared, scene.nowMs));
+  return { ...scene, shared, replicas: pair };
 }
 
 function later(scene: Scene, ms: number): Scene {
@@ -124,10 +160,7 @@ function later(scene: Scene, ms: number): Scene {
 
 /** Whether `status`, `locks` and `explain` would call the lock protected, from either replica's facts. */
 export function isCalledProtected({ holder, replicas: pair, nowMs }: Scene): boolean {
-  const target = {
-    lock: { kind: holder.kind, namespace, name: 'election' },
-    now: replicas.serverTime(nowMs),
-  };
+  const target = { lock: lockOf(holder), now: replicas.serverTime(nowMs) };
   return pair.some(
     ({ memory }) => protectionWhileCalled({ ...target, memory }, builtInDefaults).state === 'Enforcing',
   );
@@ -150,7 +183,7 @@ async function afterChange(
   const after = object && stateOfEdited(object);
   const write: LockWrite = {
     operation: before === null ? 'CREATE' : after === null ? 'DELETE' : 'UPDATE',
-    lock: { kind: holder.kind, namespace, name: 'election' },
+    lock: lockOf(holder),
     before,
     after: after && { ...after, version: before?.version ?? null },
     requester,
@@ -163,7 +196,7 @@ async function afterChange(
     write,
     settings: builtInDefaults,
     nowMs,
-    processOf: () => 'running' as const,
+    processOf: (question: ProcessLookup) => lookUp(question, scene.pod),
     isSlow: false,
   };
   const isPlain = old !== null && object !== null && !isSent(holder.kind, contentOf(old), contentOf(object));
@@ -171,10 +204,7 @@ async function afterChange(
   if (decision?.outcome === 'Deny') return null;
   const event = { state: after ?? { ...before!, version }, isDeleted: after === null };
   const shown = [...others, replica].map((each) => replicas.afterEvent(each, event, nowMs));
-  const informed = shown.map((each) =>
-    shown.reduce((one, other) => replicas.afterSharing(one, other.memory.own, nowMs), each),
-  );
-  return { ...scene, object, version, replicas: informed };
+  return informed({ ...scene, object, version, replicas: shown });
 }
 
 function contentOf({ fields, entries }: EditedLock): Content {
@@ -226,6 +256,8 @@ export interface Sequences {
   readonly length: number;
   /** Leaves out the steps for which it is false. */
   readonly isAllowed?: (step: StepName) => boolean;
+  /** New replicas start after this many writes. */
+  readonly rolloutAfter?: number | null;
 }
 
 /** A shortest sequence that gives the lock a second holder, or after which its holder cannot renew. Null if there is none. */
@@ -234,12 +266,17 @@ export async function findHarm(first: Scene, sequences: Sequences): Promise<stri
   let level = [{ scene: first, story: '' }];
   for (let length = 0; level.length > 0; length += 1) {
     const next: typeof level = [];
+    if (length === sequences.rolloutAfter)
+      level = level.map(({ scene, story }) => ({
+        scene: afterRollout(scene),
+        story: `${story}new replicas start, `,
+      }));
     for (const { scene, story } of level) {
       if (await isTaken(scene)) return `${story}a thief takes it`;
       if ((await afterRenewal(later(scene, 100))) === null) return `${story}the holder is rejected`;
       if (length === sequences.length) continue;
       for await (const [text, after] of stepsFrom(scene, sequences)) {
-        const key = hash('sha1', JSON.stringify([after.object, after.replicas]));
+        const key = keyOf(after);
         if (!seen.has(key)) next.push({ scene: after, story: `${story}${text}, ` });
         seen.add(key);
       }
@@ -249,6 +286,11 @@ export async function findHarm(first: Scene, sequences: Sequences): Promise<stri
   return null;
 }
 
+/** Equal for scenes that differ only in the name of a lock's deleter, which decides nothing. */
+function keyOf({ object, replicas: pair }: Scene): string {
+  return hash('sha1', JSON.stringify([object, pair]).replaceAll(/,"endedBy":"[^"]*"/gu, ''));
+}
+
 /** The writes that pass. The holder's renewal is among them, because it comes between a thief's writes. */
 async function* stepsFrom(scene: Scene, { thieves, isAllowed }: Sequences): AsyncGenerator<[string, Scene]> {
   const renewed = await afterRenewal(later(scene, 100));
@@ -256,6 +298,7 @@ async function* stepsFrom(scene: Scene, { thieves, isAllowed }: Sequences): Asyn
   const names = Object.keys(scene.object === null ? creations : updates) as StepName[];
   for (const step of names.filter((each) => isAllowed?.(each) ?? true))
     for (const thief of thieves) {
+      if (thief === 'the collector' && step !== 'deletes it') continue;
       const after = await afterStep(scene, thief, step);
       if (after !== null) yield [`${thief} ${step}`, after];
     }
