@@ -10,7 +10,7 @@ import type { PickDependencies } from './context.ts';
 /** LIMIT: how soon new data is published. One such ConfigMap has the CA bundle, and a rotation waits longer before it uses a new CA. */
 const tickMs = 1_000;
 /** LIMIT: how soon a ConfigMap is restored that somebody has deleted or edited. */
-const defaultRewriteMs = 60_000;
+const rewriteMs = 60_000;
 
 type Options = PickDependencies<'client' | 'clock' | 'logger' | 'sleep', 'namespace'>;
 type Data = Readonly<Record<string, string>>;
@@ -19,7 +19,6 @@ export interface ConfigMapContent {
   readonly name: string;
   /** Null leaves the ConfigMap as it is. */
   readonly data: () => Data | null;
-  readonly rewriteMs?: number;
 }
 
 export class LeaderConfigMap implements LeaderTask {
@@ -57,7 +56,6 @@ export class LeaderConfigMap implements LeaderTask {
     if (data === null) this.#published = null;
     const at = clock.monotonicMs();
     const last = this.#published;
-    const { rewriteMs = defaultRewriteMs } = this.#content;
     const isCurrent = last !== null && isDeepStrictEqual(last.data, data) && at - last.at < rewriteMs;
     if (data === null || isCurrent) return;
     await patchConfigMap(client, { namespace: config.namespace, name: this.#content.name }, data, signal);

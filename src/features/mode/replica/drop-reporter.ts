@@ -1,13 +1,15 @@
 /**
  * Reports a *drop* in the log, in an Event and in a gauge: the cluster has enforced, but this replica lets thefts pass by default. The
- * report lasts until the replica enforces again, or somebody deletes the ConfigMap that says that the cluster has enforced.
+ * report lasts until the replica enforces again, or somebody accepts the drop by deleting the ConfigMap that says that the cluster has
+ * enforced. A deletion before the drop accepts nothing.
  *
  * INVARIANT: once a replica has found no such ConfigMap, it stays quiet until it has enforced itself. In a rollout that ends audit-only, a
  * new leader writes the ConfigMap while old replicas still run.
  */
 import type { EventContent } from '../../../kube-client/event.ts';
-import { get } from '../../../kube-client/requests.ts';
+import type { ConfigMap } from '../../../kube-client/objects.ts';
 import { configMaps } from '../../../kube-client/resources.ts';
+import { SingleObjectWatch } from '../../../kube-client/single-object-watch.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { Loop } from '../../../runtime/loop.ts';
 import { inlineStep } from '../../../text/print/advice.ts';
@@ -15,32 +17,40 @@ import type { KubernetesEventSink, PickDependencies } from '../../../webhook/rep
 import { enforcedConfigMapName } from '../../../webhook/replica/names.ts';
 import type { Mode } from './known-mode.ts';
 
-interface Options extends PickDependencies<'client' | 'logger' | 'metrics' | 'ownNamespace' | 'sleep'> {
+interface Options extends PickDependencies<
+  'client' | 'clock' | 'logger' | 'metrics' | 'ownNamespace' | 'sleep'
+> {
   readonly events: KubernetesEventSink;
   /** Returns null while the mode is not known. */
   readonly readMode: () => Mode | null;
+  readonly onConfigMapChange: () => void;
 }
 
 /** LIMIT: how soon a drop is reported. This check sends no request. */
 const checkMs = 1_000;
-/** LIMIT: how often the ConfigMap is read during a drop. Prometheus scrapes no more often than that. */
-const pollMs = 10_000;
 
 export class DropReporter extends Loop {
   readonly #options: Options;
+  readonly #configMap: SingleObjectWatch<ConfigMap>;
+  #hasConfigMap = false;
   #state: 'unknown' | 'enforcing' | 'dropped' | 'quiet' = 'unknown';
 
   constructor(options: Options) {
-    const { logger, metrics, sleep } = options;
+    const { logger, metrics, ownNamespace, sleep } = options;
+    const onLost = (reason: string): void => logger.warn({ reason }, 'former enforcement not read');
     super({
-      check: (signal) => this.#check(signal),
-      onError: (error) => {
-        if (!this.hasFailed) logger.warn({ reason: messageOf(error) }, 'former enforcement not read');
+      check: () => {
+        this.#check();
+        return Promise.resolve(checkMs);
       },
-      retryMs: pollMs,
+      onError: (error) => onLost(messageOf(error)),
       sleep,
     });
     this.#options = options;
+    this.#configMap = new SingleObjectWatch(
+      { ...configMaps, namespace: ownNamespace, name: enforcedConfigMapName },
+      { ...options, what: `configmap/${enforcedConfigMapName}`, onChange: () => this.#changed(), onLost },
+    );
     const gauge = metrics.registry.computed(
       'lockwarden_enforcement_dropped',
       '1 if the cluster has enforced, but this replica lets thefts pass by default.',
@@ -48,22 +58,37 @@ export class DropReporter extends Loop {
     gauge.follow(() => (this.#state === 'unknown' ? null : Number(this.#state === 'dropped')));
   }
 
-  async #check(signal: AbortSignal): Promise<number> {
+  /** Whether the ConfigMap should exist, and does not. Without it, a drop could not be accepted, and new replicas would not report one. */
+  get lacksConfigMap(): boolean {
+    return !this.#hasConfigMap && (this.#state === 'enforcing' || this.#state === 'dropped');
+  }
+
+  override start(): void {
+    super.start();
+    this.#configMap.start();
+  }
+
+  override async stop(): Promise<void> {
+    await Promise.all([super.stop(), this.#configMap.stop()]);
+  }
+
+  #check(): void {
     const mode = this.#options.readMode();
-    if (mode === null) return checkMs;
+    if (mode === null) return;
     if (mode.enforcement === 'Deny') this.#end('enforcing');
     // A replica that has enforced itself needs no other evidence.
     else if (this.#state === 'enforcing') this.#begin(mode);
-    else if (this.#state !== 'quiet') await this.#followConfigMap(mode, signal);
-    return this.#state === 'dropped' ? pollMs : checkMs;
+    else if (this.#state === 'unknown' && this.#hasConfigMap) this.#begin(mode);
+    else if (this.#state === 'unknown' && this.#configMap.known) this.#end('quiet');
   }
 
-  async #followConfigMap(mode: Mode, signal: AbortSignal): Promise<void> {
-    const { client, ownNamespace } = this.#options;
-    const place = { ...configMaps, namespace: ownNamespace, name: enforcedConfigMapName };
-    const found = await get(client, place, { signal });
-    if (found === null) this.#end('quiet');
-    else if (this.#state !== 'dropped') this.#begin(mode);
+  #changed(): void {
+    const isDeleted = this.#hasConfigMap && this.#configMap.object === null;
+    this.#hasConfigMap = this.#configMap.object !== null;
+    // The mode is read now, because a script may delete the ConfigMap right after it has changed the mode.
+    this.#check();
+    if (isDeleted && this.#state === 'dropped') this.#end('quiet');
+    this.#options.onConfigMapChange();
   }
 
   #begin(mode: Mode): void {

@@ -21,15 +21,37 @@ class Cluster {
   readonly time = new ManualTime();
   hasConfigMap = false;
   isDown = false;
-  requests = 0;
+  writes = 0;
+  #version = 1;
+  readonly #watches: ReturnType<MemoryRequest['stream']>[] = [];
 
   readonly answer = (asked: MemoryRequest): void => {
-    this.requests += 1;
-    if (asked.method === 'POST' && !this.isDown) this.hasConfigMap = true;
+    if (asked.method !== 'GET') this.writes += 1;
+    if (asked.method === 'POST' && !this.isDown) this.#change('ADDED');
+    const configMap = this.#configMap();
     if (this.isDown) asked.reply(503, failure(503, 'ServiceUnavailable'));
-    else if (this.hasConfigMap) asked.reply(200, {});
+    else if (asked.url.searchParams.has('watch')) this.#watches.push(asked.stream());
+    else if (asked.method === 'GET')
+      asked.reply(200, { metadata: configMap.metadata, items: this.hasConfigMap ? [configMap] : [] });
+    else if (this.hasConfigMap) asked.reply(200, configMap);
     else asked.reply(404, failure(404, 'NotFound'));
   };
+
+  #configMap() {
+    return { metadata: { name: 'lockwarden-enforced', uid: 'u', resourceVersion: String(this.#version) } };
+  }
+
+  #change(type: 'ADDED' | 'DELETED'): void {
+    this.hasConfigMap = type === 'ADDED';
+    this.#version += 1;
+    for (const watch of this.#watches) watch.event(type, this.#configMap());
+  }
+
+  async deleteConfigMap(): Promise<void> {
+    expect(this.hasConfigMap).toBe(true);
+    this.#change('DELETED');
+    await settle();
+  }
 
   async wait(seconds: number): Promise<void> {
     for (let each = 0; each < seconds; each += 1) {
@@ -47,9 +69,10 @@ class Cluster {
     const record = vi.fn();
     const stopping = new AbortController();
     const { signal } = stopping;
-    const add = (_: string, component: ReplicaComponent): void => {
+    const add = (_: string, component: ReplicaComponent): ReplicaComponent => {
       component.start?.(signal);
       signal.addEventListener('abort', () => component.stop?.(signal));
+      return component;
     };
     const lead = (task: LeaderTask) => leads && task.run({ signal } as Term);
     const guard = (call: unknown) => call;
@@ -119,7 +142,7 @@ test('a replica that starts with a mild flag reports the drop, once it can read 
   await replica.sync();
   expect(await replica.dropped()).toBeUndefined();
   cluster.isDown = false;
-  await cluster.wait(10);
+  await cluster.wait(30);
   expect(await replica.dropped()).toBe(1);
   expect(replica.record.mock.calls).toMatchObject([[eventAbout('the flag --enforcement')]]);
 });
@@ -129,12 +152,56 @@ test('deleting the ConfigMap ends the report, and the next drop outlasts a resta
   const replica = await cluster.startEnforcing();
   replica.label('Audit');
   await cluster.wait(2);
-  cluster.hasConfigMap = false;
+  await cluster.deleteConfigMap();
   await cluster.wait(10);
   expect([await replica.dropped(), cluster.hasConfigMap]).toEqual([0, false]);
   replica.label();
   await cluster.wait(2);
   expect(cluster.hasConfigMap).toBe(true);
+});
+
+test('a deletion just before a drop by new replicas accepts nothing', async () => {
+  const cluster = new Cluster();
+  const old = await cluster.startEnforcing();
+  await cluster.deleteConfigMap();
+  old.stop();
+  const replica = cluster.startReplica({ flag: 'Audit' });
+  await replica.sync();
+  expect(await replica.dropped()).toBe(1);
+});
+
+test('a ConfigMap that could not be restored before the drop is restored in it, so that it can be deleted', async () => {
+  const cluster = new Cluster();
+  const replica = await cluster.startEnforcing();
+  cluster.isDown = true;
+  await cluster.deleteConfigMap();
+  replica.label('Audit');
+  await cluster.wait(30);
+  expect([await replica.dropped(), cluster.hasConfigMap]).toEqual([1, false]);
+  cluster.isDown = false;
+  await cluster.wait(60);
+  expect(await replica.dropped()).toBe(1);
+  await cluster.deleteConfigMap();
+  await cluster.wait(120);
+  expect([await replica.dropped(), cluster.hasConfigMap]).toEqual([0, false]);
+});
+
+test('a deletion right after the drop accepts it on every replica', async () => {
+  const cluster = new Cluster();
+  const replicas = [await cluster.startEnforcing(), cluster.startReplica({ leads: false })];
+  await replicas[1]!.sync();
+  for (const { label } of replicas) label('Audit');
+  await cluster.deleteConfigMap();
+  await cluster.wait(120);
+  for (const { dropped } of replicas) expect([await dropped(), cluster.hasConfigMap]).toEqual([0, false]);
+});
+
+test('an idle cluster writes nothing', async () => {
+  const cluster = new Cluster();
+  await cluster.startEnforcing();
+  const { writes } = cluster;
+  await cluster.wait(120);
+  expect(cluster.writes).toBe(writes);
 });
 
 test('a first installation is quiet, although its store enforces until the namespace is read', async () => {
@@ -145,7 +212,7 @@ test('a first installation is quiet, although its store enforces until the names
   await cluster.wait(5);
   replica.label('Audit');
   await cluster.wait(120);
-  expect([await replica.dropped(), cluster.hasConfigMap, cluster.requests]).toEqual([0, false, 1]);
+  expect([await replica.dropped(), cluster.hasConfigMap, cluster.writes]).toEqual([0, false, 0]);
   expect(replica.record).not.toHaveBeenCalled();
 });
 
