@@ -406,7 +406,8 @@ spec:
                     x-kubernetes-list-type: set
                   names:
                     description: 'The lock names to match; * stands for any characters.
-                      Default: all.'
+                      An edit cannot remove the list, so write `*` to widen it to
+                      all locks. Default: all.'
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253
@@ -471,6 +472,15 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                     x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'this edit would widen the policy, because it leaves
+                        the selector empty: for all of `match.namespaces`, delete
+                        `namespaceSelector`'
+                      rule: has(self.matchLabels) && size(self.matchLabels) > 0 ||
+                        has(self.matchExpressions) && size(self.matchExpressions)
+                        > 0 || !(has(oldSelf.matchLabels) && size(oldSelf.matchLabels)
+                        > 0 || has(oldSelf.matchExpressions) && size(oldSelf.matchExpressions)
+                        > 0)
                   namespaces:
                     description: The namespaces to match; * stands for any characters,
                       so `*` alone means the whole cluster. Required unless there
@@ -631,6 +641,12 @@ spec:
                 > 0) && !(has(oldSelf.value().match) && dyn(oldSelf.value().match)
                 != null && has(oldSelf.value().match.excludeNamespaces) && dyn(oldSelf.value().match.excludeNamespaces)
                 != null && !(has(self.match) && has(self.match.excludeNamespaces)))
+            - message: 'this edit would widen the policy, because `match.names` or
+                `match.kinds` is removed, blank or misspelt: for all locks, write
+                `names: [''*'']` under `match`; for none, delete the policy'
+              rule: has(self.match) && has(self.match.names) || !(has(oldSelf.match)
+                && has(oldSelf.match.names) && !('*' in oldSelf.match.names)) && !(has(oldSelf.match)
+                && has(oldSelf.match.kinds) && !(has(self.match) && has(self.match.kinds)))
             - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
               rule: '!has(self.candidates) || !has(self.candidates.serviceAccounts)
                 || self.candidates.serviceAccounts.all(account, account.contains(''/''))'
@@ -1044,7 +1060,8 @@ spec:
                     x-kubernetes-list-type: set
                   names:
                     description: 'The lock names to match; * stands for any characters.
-                      Default: all.'
+                      An edit cannot remove the list, so write `*` to widen it to
+                      all locks. Default: all.'
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253
@@ -1149,6 +1166,13 @@ spec:
                   rule: duration(self) <= duration('10s')
             type: object
             x-kubernetes-preserve-unknown-fields: true
+            x-kubernetes-validations:
+            - message: 'this edit would widen the policy, because `match.names` or
+                `match.kinds` is removed, blank or misspelt: for all locks, write
+                `names: [''*'']` under `match`; for none, delete the policy'
+              rule: has(self.match) && has(self.match.names) || !(has(oldSelf.match)
+                && has(oldSelf.match.names) && !('*' in oldSelf.match.names)) && !(has(oldSelf.match)
+                && has(oldSelf.match.kinds) && !(has(self.match) && has(self.match.kinds)))
           status:
             default:
               observedGeneration: 0

@@ -376,7 +376,9 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: 'The lock names to match; * stands for any characters. Default: all.'
+                      description:
+                        'The lock names to match; * stands for any characters. An edit cannot remove the list, so write
+                        `*` to widen it to all locks. Default: all.'
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -438,6 +440,15 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-validations:
+                        - message:
+                            'this edit would widen the policy, because it leaves the selector empty: for all of
+                            `match.namespaces`, delete `namespaceSelector`'
+                          rule:
+                            has(self.matchLabels) && size(self.matchLabels) > 0 || has(self.matchExpressions) &&
+                            size(self.matchExpressions) > 0 || !(has(oldSelf.matchLabels) &&
+                            size(oldSelf.matchLabels) > 0 || has(oldSelf.matchExpressions) &&
+                            size(oldSelf.matchExpressions) > 0)
                     namespaces:
                       description:
                         The namespaces to match; * stands for any characters, so `*` alone means the whole cluster.
@@ -598,6 +609,13 @@ spec:
                     has(oldSelf.value().match.excludeNamespaces) &&
                     dyn(oldSelf.value().match.excludeNamespaces) != null && !(has(self.match) &&
                     has(self.match.excludeNamespaces)))
+                - message:
+                    "this edit would widen the policy, because `match.names` or `match.kinds` is removed, blank or
+                    misspelt: for all locks, write `names: ['*']` under `match`; for none, delete the policy"
+                  rule:
+                    has(self.match) && has(self.match.names) || !(has(oldSelf.match) && has(oldSelf.match.names) && !('*' in
+                    oldSelf.match.names)) && !(has(oldSelf.match) && has(oldSelf.match.kinds) &&
+                    !(has(self.match) && has(self.match.kinds)))
                 - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
                   rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) ||
                     self.candidates.serviceAccounts.all(account, account.contains('/'))"

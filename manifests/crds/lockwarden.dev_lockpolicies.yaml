@@ -274,7 +274,9 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: 'The lock names to match; * stands for any characters. Default: all.'
+                      description:
+                        'The lock names to match; * stands for any characters. An edit cannot remove the list, so write
+                        `*` to widen it to all locks. Default: all.'
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -379,6 +381,14 @@ spec:
                       rule: duration(self) <= duration('10s')
               type: object
               x-kubernetes-preserve-unknown-fields: true
+              x-kubernetes-validations:
+                - message:
+                    "this edit would widen the policy, because `match.names` or `match.kinds` is removed, blank or
+                    misspelt: for all locks, write `names: ['*']` under `match`; for none, delete the policy"
+                  rule:
+                    has(self.match) && has(self.match.names) || !(has(oldSelf.match) && has(oldSelf.match.names) && !('*' in
+                    oldSelf.match.names)) && !(has(oldSelf.match) && has(oldSelf.match.kinds) &&
+                    !(has(self.match) && has(self.match.kinds)))
             status:
               default:
                 observedGeneration: 0

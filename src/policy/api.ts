@@ -11,6 +11,7 @@ import * as z from 'zod';
 import { lockKinds } from '../core/lock.ts';
 import { enforcementActions, reasonDescriptions, type ViolationReason } from '../core/reasons.ts';
 import { adviceOnPolicyDuration, policyDurationPattern } from './duration.ts';
+import { namesRule, selectorRule } from './edit-rules.ts';
 import { scopeRule } from './scope-rule.ts';
 import { objectNameLengthMax } from '../core/names/object-name.ts';
 
@@ -99,7 +100,7 @@ const labelSelector = z
       .optional()
       .describe('Requirements that must all be met.'),
   })
-  .meta(atomic)
+  .meta({ ...atomic, 'x-kubernetes-validations': [selectorRule] })
   .describe('A label selector for namespaces.');
 
 const kinds = z
@@ -112,7 +113,9 @@ const kinds = z
 
 const match = {
   kinds,
-  names: namePatterns('The lock names to match; * stands for any characters. Default: all.'),
+  names: namePatterns(
+    'The lock names to match; * stands for any characters. An edit cannot remove the list, so write `*` to widen it to all locks. Default: all.',
+  ),
   excludeNames: namePatterns(
     'The lock names that this policy skips. Other policies and the defaults still apply.',
   ),
@@ -310,6 +313,7 @@ const floor = z
 
 const localSpec = z
   .object({ match: localMatch.optional(), ...settings })
+  .meta({ 'x-kubernetes-validations': [namesRule] })
   .describe('Selects locks in the namespace, and configures their protection.');
 
 const clusterFields = { match: clusterMatch.optional(), ...settings, floor: floor.optional() };
@@ -319,6 +323,7 @@ const clusterSpec = z
   .meta({
     'x-kubernetes-validations': [
       scopeRule(Object.keys(clusterFields), Object.keys(clusterMatch.shape)),
+      namesRule,
       {
         rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) || self.candidates.serviceAccounts.all(account, account.contains('/'))",
         message: 'candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`',

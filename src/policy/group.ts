@@ -7,7 +7,6 @@
  * INVARIANT: the quota admits the oldest policies, whatever the order in which they arrive, so all replicas and CLI commands agree.
  */
 import { combineQuotaUsage, exceededQuota, noQuotaUsage, quotaUsageOf, type QuotaUsage } from './limits.ts';
-import { faultsOfEdit } from './widening-edits.ts';
 import {
   parsePolicy,
   type ParsedPolicy,
@@ -154,10 +153,7 @@ export function needsReload({ inForce, faults, overLimit }: StoredPolicy): boole
 function parseVersion(object: UnvalidatedPolicy, lastValidSpec: unknown): ParsedPolicy {
   const { ref, generation } = object;
   const slips = object.slipsAfter?.(lastValidSpec) ?? [];
-  if (slips.length > 0) return { ok: false, ref, generation, faults: slips };
-  const parsed = parsePolicy(object);
-  const faults = parsed.ok ? faultsOfEdit(lastValidSpec, parsed.policy.spec) : [];
-  return faults.length === 0 ? parsed : { ok: false, ref, generation, faults };
+  return slips.length > 0 ? { ok: false, ref, generation, faults: slips } : parsePolicy(object);
 }
 
 /** The version in `status.lastValid`, if it is newer than the one in memory. */

@@ -31,7 +31,7 @@ export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
   readonly generation: number;
   readonly spec: unknown;
-  /** Finds the unknown and blank fields of a stored object, given the `spec` of its last valid version, or null. Any makes it invalid. */
+  /** Finds the unknown, blank and lost fields of a stored object, given the `spec` of its last valid version, or null. Any makes it invalid. */
   readonly slipsAfter?: (lastValidSpec: unknown) => readonly PolicyValidationError[];
   /** When the policy was created, in RFC 3339. If a namespace has too many policies, only the oldest are in force. */
   readonly createdAt?: string;

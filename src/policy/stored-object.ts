@@ -8,6 +8,7 @@ import type { UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 import { checkedPolicyKinds, hasUnknownField } from './slips.ts';
 import { storedSlipsOf } from './stored-slips.ts';
+import { lostLimitsOf } from './widening-edits.ts';
 
 export function readPolicyObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const kind = checkedPolicyKinds[ref.kind];
@@ -20,7 +21,10 @@ export function readPolicyObject(ref: PolicyRef, object: LockPolicyObject): Unva
     ref,
     generation: generationOf(object),
     spec: isUnchecked ? {} : object.spec,
-    slipsAfter: (lastValidSpec) => storedSlipsOf(object, kind, lastValidSpec),
+    slipsAfter: (lastValidSpec) => {
+      const slips = storedSlipsOf(object, kind, lastValidSpec);
+      return slips.length > 0 ? slips : lostLimitsOf(object, lastValidSpec);
+    },
     createdAt: object.metadata?.creationTimestamp ?? '',
     ...(isUsable && { lastValid: { generation: lastValidGenerationOf(object), spec: saved } }),
   };

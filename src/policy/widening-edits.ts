@@ -1,51 +1,35 @@
 /**
- * Rejects an edit that leaves a policy's `match` or its selector empty. In a patch, a field without a value means "remove it", so a blank line
- * would otherwise widen the policy without leaving a trace.
+ * Finds a stored policy that has lost a limit of its last valid version. The CRDs reject such an edit (edit-rules.ts, scope-rule.ts). But
+ * older CRDs have stored it, and it must not come into force with an upgrade, or with the next edit of another field.
  */
+import { isDeepStrictEqual } from 'node:util';
+import { jsonValueAt } from '../general/json.ts';
 import { clusterPolicyDefinition, type ClusterLockPolicySpec } from './api.ts';
+import { isMarkedInvalid } from './applied-slips.ts';
+import { allLocksAdvice, emptySelectorAdvice } from './edit-rules.ts';
 import { hasScope, hasSelector, limitsNamespaces } from './namespace-scope.ts';
 import { faultAt, type PolicyValidationError } from './policy.ts';
 import { scopeAdvice } from './scope-rule.ts';
 
-const lostScope = faultAt(
-  ['match', 'namespaces'],
-  `the edit removes the limit on namespaces (${scopeAdvice})`,
-);
-
-const emptyMatch = faultAt(
-  ['match'],
-  "the edit leaves it empty (to mean all locks, write `match.names: ['*']`, or delete `match`)",
-);
-
-const emptySelector = faultAt(
-  ['match', 'namespaceSelector'],
-  'the edit leaves it empty (to mean all of `match.namespaces`, delete it)',
-);
-
 /** @param lastValidSpec null if no version has been valid */
-export function faultsOfEdit(
-  lastValidSpec: unknown,
-  after: ClusterLockPolicySpec,
-): readonly PolicyValidationError[] {
-  const hasEmptySelector = after.match?.namespaceSelector !== undefined && !hasSelector(after);
-  if (lastValidSpec === null || (hasScope(after) && !hasEmptySelector)) return [];
-  const before = clusterPolicyDefinition.spec.safeParse(lastValidSpec).data ?? {};
-  if (losesLimit(before, after)) return [lostScope];
-  if (hasEmptySelector && hasSelector(before)) return [emptySelector];
-  const isEmptied = after.match !== undefined && !hasMatchFields(after) && hasMatchFields(before);
-  return isEmptied ? [emptyMatch] : [];
+export function lostLimitsOf(object: unknown, lastValidSpec: unknown): readonly PolicyValidationError[] {
+  const spec = jsonValueAt(object, 'spec');
+  if (lastValidSpec === null || isDeepStrictEqual(spec, lastValidSpec)) return [];
+  const before = clusterPolicyDefinition.spec.safeParse(lastValidSpec).data;
+  const after = clusterPolicyDefinition.spec.safeParse(spec).data;
+  const advice = before && after && adviceOnLoss(before, after, isMarkedInvalid(object));
+  return advice ? [faultAt(['match'], `an edit has removed one of its limits (${advice})`)] : [];
 }
 
-/** The CRD rejects such an edit. But that of 0.10.0 has stored it if no replica was asked, and it must not come into force with the upgrade. */
-function losesLimit(before: ClusterLockPolicySpec, after: ClusterLockPolicySpec): boolean {
-  const losesExclusions = hasExclusions(before) && !hasExclusions(after);
-  return !hasScope(after) && (limitsNamespaces(before) || losesExclusions);
-}
-
-function hasExclusions({ match }: ClusterLockPolicySpec): boolean {
-  return match?.excludeNamespaces !== undefined;
-}
-
-function hasMatchFields({ match = {} }: ClusterLockPolicySpec): boolean {
-  return Object.keys(match).length > 0;
+function adviceOnLoss(before: ClusterLockPolicySpec, after: ClusterLockPolicySpec, isInvalid: boolean) {
+  const loses = (field: 'kinds' | 'excludeNames' | 'excludeNamespaces'): boolean =>
+    before.match?.[field] !== undefined && after.match?.[field] === undefined;
+  if (!hasScope(after) && (limitsNamespaces(before) || loses('excludeNamespaces'))) return scopeAdvice;
+  if (after.match?.namespaceSelector && !hasSelector(after) && hasSelector(before))
+    return emptySelectorAdvice;
+  if (after.match?.names !== undefined) return null;
+  // The last exclusion may go. But if the status calls the empty `match` invalid, its author counts on the last valid version.
+  const staysEmptied = isInvalid && isDeepStrictEqual(after.match, {}) && loses('excludeNames');
+  const losesNames = before.match?.names?.includes('*') === false;
+  return losesNames || loses('kinds') || staysEmptied ? allLocksAdvice : null;
 }

@@ -1,13 +1,15 @@
-/** The CRD alone, without any replica, makes a new ClusterLockPolicy say where it applies, and leaves stored ones usable. */
+/** The CRD alone, without any replica, makes a new ClusterLockPolicy say where it applies, keeps its last name, and leaves stored ones usable. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 import { objectAt } from '../../src/general/json.ts';
+import { failureOf } from '../support/kube-client/cluster.ts';
 import { byOpenTofu } from '../support/opentofu.ts';
 import { isInHistory, lastReleaseWithoutScopes } from '../support/releases.ts';
 import { noScope, scopeSlips, slipRejected, underFormerCrd, withScopes } from '../support/scope.ts';
 import { auditing, byHelm, byKubectl, kubectl, type Tool } from '../support/slips.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
+import { createPolicy } from './support/requests.ts';
 
 /** LIMIT: Helm may have to be built, which takes some minutes on a busy machine. */
 const timeout = 900_000;
@@ -117,6 +119,60 @@ describe.each(tools)('with %s', { timeout }, (prefix, tool) => {
   });
 });
 
+describe.each(['LockPolicy', 'ClusterLockPolicy'])('an edit of a %s', { timeout }, (kind) => {
+  const isLocal = kind === 'LockPolicy';
+  const legacy = { kinds: ['Lease'], names: ['legacy'] };
+  const allLocks = "for all locks, write `names: ['*']`";
+  const policyOf = (name: string, match: object) => ({
+    ...auditing(name, { match: { ...(!isLocal && inLab), ...match } }),
+    kind,
+    metadata: { name: `${name}-${kind.toLowerCase()}`, ...(isLocal && { namespace: 'lab' }) },
+  });
+
+  it.each(tools)(
+    'with %s cannot remove the last name, but can say `*` and take it away',
+    async (name, tool) => {
+      const write = (match: object) => tool(kubeconfig, policyOf(name, match));
+      await write(legacy);
+      await expect(write({ kinds: ['Lease'] })).rejects.toThrow(allLocks);
+      await expect(write({ ...legacy, names: null })).rejects.toThrow(allLocks);
+      await write({ ...legacy, names: ['*'] });
+      await write({ kinds: ['Lease'] });
+    },
+  );
+
+  // `kubectl edit` sends such patches.
+  it.each([
+    [legacy, { names: null }, allLocks],
+    [legacy, null, allLocks],
+    [legacy, { names: null, name: ['legacy'] }, allLocks],
+    [legacy, { names: [] }, 'at least 1 items'],
+    [{ kinds: ['ConfigMap'] }, { kinds: null }, allLocks],
+    [{ kinds: ['ConfigMap'] }, { kinds: null, names: ['*'] }, 'accepted'],
+    [legacy, { kinds: null }, 'accepted'],
+    [{ excludeNames: ['legacy'] }, { excludeNames: null }, 'accepted'],
+    [{ names: null, kinds: null }, { names: null, kinds: null }, 'accepted'],
+  ])('with the match %j and the patch %j: %s', async (before, match, answer) => {
+    const { client } = cluster;
+    const { metadata, spec } = policyOf('patched', before);
+    const path = await createPolicy(client, metadata, spec);
+    const contentType = 'application/merge-patch+json';
+    const patch = client.request({ method: 'PATCH', path, contentType, body: { spec: { match } } });
+    const failure = await failureOf(patch);
+    await client.request({ method: 'DELETE', path });
+    expect(failure?.message ?? 'accepted').toContain(answer);
+  });
+});
+
+it('an edit cannot empty a selector beside `namespaces`, but can delete it', async () => {
+  const write = (match: object) => apply(kubeconfig, auditing('beside', { match: { ...inLab, ...match } }));
+  await write(selected);
+  await expect(write({ namespaceSelector: { matchLabels: {} } })).rejects.toThrow(
+    'delete `namespaceSelector`',
+  );
+  await write({});
+});
+
 describe('with OpenTofu', { tags: 'trial', timeout }, () => {
   it('a slip in the scope is not stored', () => expectRejected(byOpenTofu, 'tofu'));
 
@@ -142,7 +198,7 @@ describe.runIf(isInHistory(lastReleaseWithoutScopes))('a stored policy without a
     );
 
   beforeAll(async () => {
-    await run('delete', 'clusterlockpolicies', '--all');
+    await run('delete', 'clusterlockpolicies,lockpolicies', '-A', '--all');
     await underFormerCrd(kubeconfig, async () => {
       for (const [name, tool] of tools)
         await tool(kubeconfig, auditing(name, { match, exempt: { users: ['sam'], groups: ['sre'] } }));

@@ -24,6 +24,8 @@ const cases = tools.flatMap(([tool, apply]) =>
   slips.map(([slip, spec]) => [`${tool}-${slip}`, apply, spec] as const),
 );
 const correct = { match: { namespaces: ['*'], namespaceSelector: { matchLabels: { stage: 'lab' } } } };
+/** As an edit, these leave the selector empty, which the CRD rejects. Only a server-side apply keeps a blank label. */
+const emptiesSelector = (name: string) => name.includes('blank') && name !== 'server-side-blank-label';
 const namesField = /spec\.(match\.)?namespace/;
 
 let installation: Installation;
@@ -77,7 +79,7 @@ describe('what is written while no replica runs', { timeout }, () => {
     await installation.killReplicas();
     for (const [name, apply, spec] of cases) {
       await apply(kubeconfig, auditing(`unasked-${name}`, spec));
-      await apply(kubeconfig, auditing(name, spec));
+      if (!emptiesSelector(name)) await apply(kubeconfig, auditing(name, spec));
     }
     await byHelm(kubeconfig, fenceWith({ namespace: ['lab'] }));
     const [replica] = await installation.replicas.start(1);
@@ -86,7 +88,7 @@ describe('what is written while no replica runs', { timeout }, () => {
 
   it.each(cases)('%s is invalid, and the last valid version stays', async (name) => {
     await untilReadyIs('Invalid', `clusterlockpolicy/unasked-${name}`);
-    await untilReadyIs('LastGoodInForce', `clusterlockpolicy/${name}`);
+    await untilReadyIs(emptiesSelector(name) ? 'InForce' : 'LastGoodInForce', `clusterlockpolicy/${name}`);
   });
 
   it('lets no theft pass in another namespace, and `status` names the field', async () => {

@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "16e1f65364d698f5") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "be62c8d36398d998") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -350,7 +350,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: "The lock names to match; * stands for any characters. Default: all."
+                      description: "The lock names to match; * stands for any characters. An edit cannot remove the list, so write `*` to widen it to all locks. Default: all."
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -412,6 +412,9 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                       x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-validations:
+                        - message: "this edit would widen the policy, because it leaves the selector empty: for all of `match.namespaces`, delete `namespaceSelector`"
+                          rule: has(self.matchLabels) && size(self.matchLabels) > 0 || has(self.matchExpressions) && size(self.matchExpressions) > 0 || !(has(oldSelf.matchLabels) && size(oldSelf.matchLabels) > 0 || has(oldSelf.matchExpressions) && size(oldSelf.matchExpressions) > 0)
                     namespaces:
                       description: The namespaces to match; * stands for any characters, so `*` alone means the whole cluster. Required unless there is a namespaceSelector. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name.
                       items:
@@ -513,6 +516,8 @@ spec:
                   messageExpression: "has(self.match) && size(dyn(self.match)) > size([has(self.match.kinds), has(self.match.names), has(self.match.excludeNames), has(self.match.namespaces), has(self.match.excludeNamespaces), has(self.match.namespaceSelector)].filter(each, each)) ? \"a ClusterLockPolicy must say where it applies, and `spec.match` has a misspelt or blank field, such as `namespace` for `namespaces`, which `lockwarden lint` names: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`\" : size(dyn(self)) > size([has(self.match), has(self.enforcement), has(self.profile), has(self.rules), has(self.tolerance), has(self.leaseDuration), has(self.candidates), has(self.deletion), has(self.staleRenewTime), has(self.exempt), has(self.conditions), has(self.inspectRenewals), has(self.deadHolder), has(self.failurePolicy), has(self.message), has(self.floor)].filter(each, each)) ? \"a ClusterLockPolicy must say where it applies, and `spec` has a misspelt or blank field, such as `namespaces` outside `match`, which `lockwarden lint` names: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`\" : \"a ClusterLockPolicy must say where it applies, and `metadata.namespace` does not count, nor does a key that lacks the space after its colon: list the namespaces in `spec.match.namespaces`, or give a `namespaceSelector` that is not empty; for the whole cluster, write `namespaces: ['*']` under `match`\""
                   optionalOldSelf: true
                   rule: has(self.match) && has(self.match.namespaces) || has(self.match) && has(self.match.namespaceSelector) && has(self.match.namespaceSelector.matchLabels) && size(self.match.namespaceSelector.matchLabels) > 0 || has(self.match) && has(self.match.namespaceSelector) && has(self.match.namespaceSelector.matchExpressions) && size(self.match.namespaceSelector.matchExpressions) > 0 || oldSelf.hasValue() && !(has(oldSelf.value().match) && dyn(oldSelf.value().match) != null && has(oldSelf.value().match.namespaces) && dyn(oldSelf.value().match.namespaces) != null && !(size(oldSelf.value().match.namespaces) == 1 && oldSelf.value().match.namespaces[0] == '*') || has(oldSelf.value().match) && dyn(oldSelf.value().match) != null && has(oldSelf.value().match.namespaceSelector) && dyn(oldSelf.value().match.namespaceSelector) != null && has(oldSelf.value().match.namespaceSelector.matchLabels) && dyn(oldSelf.value().match.namespaceSelector.matchLabels) != null && size(oldSelf.value().match.namespaceSelector.matchLabels) > 0 || has(oldSelf.value().match) && dyn(oldSelf.value().match) != null && has(oldSelf.value().match.namespaceSelector) && dyn(oldSelf.value().match.namespaceSelector) != null && has(oldSelf.value().match.namespaceSelector.matchExpressions) && dyn(oldSelf.value().match.namespaceSelector.matchExpressions) != null && size(oldSelf.value().match.namespaceSelector.matchExpressions) > 0) && !(has(oldSelf.value().match) && dyn(oldSelf.value().match) != null && has(oldSelf.value().match.excludeNamespaces) && dyn(oldSelf.value().match.excludeNamespaces) != null && !(has(self.match) && has(self.match.excludeNamespaces)))
+                - message: "this edit would widen the policy, because `match.names` or `match.kinds` is removed, blank or misspelt: for all locks, write `names: ['*']` under `match`; for none, delete the policy"
+                  rule: has(self.match) && has(self.match.names) || !(has(oldSelf.match) && has(oldSelf.match.names) && !('*' in oldSelf.match.names)) && !(has(oldSelf.match) && has(oldSelf.match.kinds) && !(has(self.match) && has(self.match.kinds)))
                 - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
                   rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) || self.candidates.serviceAccounts.all(account, account.contains('/'))"
                 - message: "the control plane is never made to wait for lockwarden: failurePolicy Fail is not allowed for kube-system, kube-public or kube-node-lease"
@@ -629,7 +634,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "16e1f65364d698f5") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "be62c8d36398d998") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -887,7 +892,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: "The lock names to match; * stands for any characters. Default: all."
+                      description: "The lock names to match; * stands for any characters. An edit cannot remove the list, so write `*` to widen it to all locks. Default: all."
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -982,6 +987,9 @@ spec:
                       rule: duration(self) <= duration('10s')
               type: object
               x-kubernetes-preserve-unknown-fields: true
+              x-kubernetes-validations:
+                - message: "this edit would widen the policy, because `match.names` or `match.kinds` is removed, blank or misspelt: for all locks, write `names: ['*']` under `match`; for none, delete the policy"
+                  rule: has(self.match) && has(self.match.names) || !(has(oldSelf.match) && has(oldSelf.match.names) && !('*' in oldSelf.match.names)) && !(has(oldSelf.match) && has(oldSelf.match.kinds) && !(has(self.match) && has(self.match.kinds)))
             status:
               default:
                 observedGeneration: 0

@@ -73,13 +73,13 @@ export function* lintFailurePolicy({ spec, ref }: Policy, ownNamespace: string):
   if (spec.failurePolicy !== 'Fail') return;
   const path = ['spec', 'failurePolicy'];
   const { names, excludeNames, namespaces, namespaceSelector } = spec.match ?? {};
-  if (names !== undefined || excludeNames !== undefined) {
+  if (names?.some(matchesEveryName) === false || excludeNames !== undefined) {
     yield {
       rule: 'FailBeyondNames',
       path,
       message:
         'it holds for all locks of a namespace, not only for those that the policy names: a webhook configuration cannot tell locks apart',
-      suggestion: 'say it in a policy without `names`, where everybody can see it',
+      suggestion: "say it in a policy with `names: ['*']`, where everybody can see it",
     };
   }
   const { namespace, kind } = ref;

@@ -106,7 +106,11 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
 
 describe('a rule in CEL', () => {
   it('has a test case', () => {
-    const all = kinds.flatMap(validationsOf).map(({ kind, path, message }) => `${kind}${path}: ${message}`);
+    // The rules for edits need a stored policy, and are tried in test/integration/scope.test.ts.
+    const ofNew = kinds
+      .flatMap(validationsOf)
+      .filter(({ rule }) => !rule.includes('oldSelf') || rule.includes('oldSelf.hasValue'));
+    const all = ofNew.map(({ kind, path, message }) => `${kind}${path}: ${message}`);
     const tried = rejections.map(
       ({ kind, field, message }) => `${kind}.${field.replaceAll(/\[\d+\]/gu, '[]')}: ${message}`,
     );

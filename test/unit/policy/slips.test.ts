@@ -98,10 +98,40 @@ describe('a replica that starts, or a command', () => {
     });
   });
 
-  it('keeps the last valid version after an edit that has removed the limit on namespaces', () => {
-    const { why, auditOnlyIn } = read(empty, { lastValid: [1, correct] });
-    expect(auditOnlyIn).toEqual(['batch']);
-    expect(why).toContain('removes the limit on namespaces');
+  describe('after an edit that an older CRD has stored', () => {
+    const all = { namespaces: ['*'] };
+    const selected = { namespaceSelector: { matchLabels: { stage: 'test' } } };
+    const whyAfter = (before: object, after: object, circumstances: Circumstances = {}) =>
+      read(auditing(after), { lastValid: [1, auditing(before)], ...circumstances }).why;
+
+    it.each([
+      [{ namespaces: ['lab'] }, {}, "`namespaces: ['*']`"],
+      [selected, { namespaceSelector: { matchLabels: {} } }, "`namespaces: ['*']`"],
+      [{ excludeNamespaces: ['prod'], names: ['a'] }, { names: ['a'] }, "`namespaces: ['*']`"],
+      [{ ...all, ...selected }, { ...all, namespaceSelector: {} }, 'delete `namespaceSelector`'],
+      [{ names: ['a'] }, {}, "`names: ['*']`"],
+      [{ ...all, names: ['a'] }, all, "`names: ['*']`"],
+      [{ kinds: ['ConfigMap'] }, {}, "`names: ['*']`"],
+    ])('keeps %j in force instead of %j', (before, after, advice) => {
+      expect(whyAfter(before, after)).toContain(advice);
+      expect(whyAfter(before, after)).toContain('generation 1 stays in force');
+    });
+
+    it.each([
+      [{ namespaces: ['lab'] }, all],
+      [{ namespaces: ['lab'] }, selected],
+      [{ ...all, ...selected }, all],
+      [{ ...all, names: ['*'] }, {}],
+      [{ excludeNamespaces: ['prod'] }, all],
+      [{ excludeNames: ['a'] }, {}],
+      [{ kinds: ['Lease'], names: ['a'] }, { names: ['*'] }],
+    ])('replaces %j by %j', (before, after) => expect(whyAfter(before, after)).toBeNull());
+
+    it('keeps the last exclusion if the status says that it holds', () =>
+      expect(whyAfter({ excludeNames: ['a'] }, {}, { invalid: 2 })).toContain('generation 1 stays'));
+
+    it('leaves a policy without names in force if it was accepted', () =>
+      expect(read(correct, { lastValid: [2, correct] }).why).toBeNull());
   });
 
   it.each([

@@ -14,7 +14,6 @@ import { describeLintRemark, hasErrorSeverity, isMisleading, lintSinglePolicy } 
 import { lintStillRejected } from '../still-rejected.ts';
 import { lintAccountsAsUsers } from '../subjects.ts';
 import { asUnchecked, jsonValueAt } from '../../../general/json.ts';
-import { faultsOfEdit } from '../../../policy/widening-edits.ts';
 import { slipsAppliedBy } from '../../../policy/applied-slips.ts';
 import { checkedPolicyKinds, slipsIn, type CheckedKind } from '../../../policy/slips.ts';
 import { describeFault, parsePolicy, type Policy } from '../../../policy/policy.ts';
@@ -124,7 +123,7 @@ export class PolicyAdmissionLinter {
     return result;
   }
 
-  #reviewPolicy({ kind, namespace, name, object, oldObject }: AdmissionRequest): DeclarationReview {
+  #reviewPolicy({ kind, namespace, name, object }: AdmissionRequest): DeclarationReview {
     const ref: PolicyRef =
       kind.kind === 'LockPolicy'
         ? { kind: 'LockPolicy', namespace, name }
@@ -132,10 +131,7 @@ export class PolicyAdmissionLinter {
     const { spec } = asUnchecked<{ spec: unknown }>(object);
     const parsed = parsePolicy({ ref, generation: 1, spec });
     if (!parsed.ok) return { errors: parsed.faults.map(describeFault), warnings: [] };
-    // A new policy is no edit, even if the watch has not shown the deletion of its predecessor yet.
-    const inForce = oldObject === null ? null : this.#facts.store.get(ref)?.inForce;
-    const errors = faultsOfEdit(inForce?.spec ?? null, parsed.policy.spec).map(describeFault);
-    return { errors, warnings: this.#warningsFor(parsed.policy) };
+    return { errors: [], warnings: this.#warningsFor(parsed.policy) };
   }
 
   #warningsFor(policy: Policy): readonly string[] {

@@ -29,7 +29,6 @@ function errorsOf(object: { kind: string }, oldObject: { spec: object } | null =
   const { kind } = object;
   const store = new PolicyStore('own');
   const ref = { kind, namespace: namespaceOf(kind), name: 'a' };
-  if (oldObject !== null) store.put({ ref: ref as never, generation: 1, spec: oldObject.spec });
   const linter = new PolicyAdmissionLinter({
     store,
     ownNamespace: 'own',
@@ -157,34 +156,4 @@ describe('a write passes', () => {
 
   it('that copies the annotation of another object', () =>
     expect(errorsOf(appliedOf(kind, blank, { name: 'child' }))).toEqual([]));
-});
-
-describe('an edit', () => {
-  const selected = { namespaceSelector: { matchLabels: { stage: 'test' } } };
-  const errorsOfEdit = (before: object, after: object | undefined) =>
-    errorsOf(
-      manifestOf('ClusterLockPolicy', { ...(after && { match: after }) }, { generation: 2 }),
-      manifestOf('ClusterLockPolicy', { match: before }, { generation: 1 }),
-    );
-
-  it.each([
-    [{ namespaces: ['lab'] }, undefined, 'removes the limit on namespaces'],
-    [{ namespaces: ['lab'], names: ['a'] }, { names: ['a'] }, 'removes the limit on namespaces'],
-    [selected, { namespaceSelector: { matchLabels: {} } }, 'removes the limit on namespaces'],
-    [{ excludeNamespaces: ['prod'], names: ['a'] }, { names: ['a'] }, 'removes the limit on namespaces'],
-    [{ namespaces: ['*'], ...selected }, { namespaces: ['*'], namespaceSelector: {} }, 'leaves it empty'],
-    [{ names: ['a'] }, {}, 'leaves it empty'],
-  ])('from %j to %j is rejected', (before, after, why) =>
-    expect(errorsOfEdit(before, after)).toEqual([expect.stringContaining(why)]),
-  );
-
-  it.each([
-    [{ namespaces: ['lab'] }, { namespaces: ['*'] }],
-    [{ namespaces: ['lab'] }, selected],
-    [{ namespaces: ['*'] }, undefined],
-    [{ excludeNamespaces: ['prod'] }, { excludeNamespaces: ['shop'] }],
-    [{ excludeNamespaces: ['prod'] }, { namespaces: ['*'] }],
-    [{ names: ['a'] }, undefined],
-    [{}, {}],
-  ])('from %j to %j passes', (before, after) => expect(errorsOfEdit(before, after)).toEqual([]));
 });
