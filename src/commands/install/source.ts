@@ -43,15 +43,20 @@ export function keptSource(
   return recorded.kind === 'image' && recorded.image === null ? sourceIn(null, shipped) : recorded;
 }
 
+const officialNode = /^(?:docker\.io\/library\/)?node[:@]/;
+
 /** Reads from the Deployment what its pods run. An image that the installer chose counts as the default, which this version replaces. */
 function sourceIn(deployment: Deployment | null, shipped: ShippedImage): Source {
   const fresh: Source = { kind: shipped.isPublished ? 'image' : 'program', image: null };
   if (deployment === null) return fresh;
   const installersImage = deployment.metadata?.annotations?.[defaultImageKey];
   const image = askedImageOf(deployment, installersImage);
+  // Whoever replaces a registry throughout a saved file also changes the annotation. So the repository must be the default one too.
+  const isNoted = image === installersImage;
   if (programSecretsOf(deployment).length > 0)
-    return { kind: 'program', image: image === installersImage ? null : image };
-  if (installersImage !== undefined) return image === installersImage ? fresh : { kind: 'image', image };
+    return { kind: 'program', image: isNoted && officialNode.test(image) ? null : image };
+  const isMoved = shipped.isPublished && repositoryOf(image) !== repositoryOf(shipped.image);
+  if (installersImage !== undefined) return isNoted && !isMoved ? fresh : { kind: 'image', image };
   if (repositoryOf(image) === repositoryOf(shipped.image)) return fresh;
   // It may come from a kustomization with patches, which the shipped manifests would undo.
   throw usageError(

@@ -38,6 +38,14 @@ describe('what the pods run after `lockwarden install` without flags', () => {
     expect(keptSource(edited, release)).toEqual({ kind: 'image', image: 'own/lockwarden:2' });
   });
 
+  it.each([
+    ['program', programPatch(null, program), 'node:', 'mirror/node:24.1.0'],
+    ['image', imagePatch(null, earlier), 'ghcr.io/', 'mirror/ghcr.io/owner/lockwarden:0.2.0'],
+  ])('is the mirror of the %s that was written throughout a saved file', (kind, printed, start, image) => {
+    const edited = JSON.parse(JSON.stringify(printed).replaceAll(start, `mirror/${start}`)) as typeof printed;
+    expect(keptSource(edited, release)).toEqual({ kind, image });
+  });
+
   const node = 'node:24.1.0';
   it.each([
     ['a policy has moved it at admission', node, 'mirror/library/node:24.1.0', 'lockwarden', null],
