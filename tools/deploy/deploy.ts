@@ -2,7 +2,8 @@
 import '../with-extras.ts';
 import { CommanderError } from 'commander';
 import { processIo } from '../../src/commands/cli/io.ts';
-import { install, printManifests } from '../../src/commands/install/install.ts';
+import { install } from '../../src/commands/install/install.ts';
+import { printManifests } from '../../src/commands/install/print.ts';
 import type { InstallRequest } from '../../src/commands/install/plan.ts';
 import { exitCodeOf, messageOf } from '../../src/runtime/errors.ts';
 import { shipToKind, shipToRegistry } from '../image/ship.ts';

@@ -4,8 +4,9 @@ import { parseNamespace } from '../../webhook/replica/config.ts';
 import type { CommandIo } from '../cli/io.ts';
 import type { OwnNamespaceFlags } from '../cli/own-namespace.ts';
 import { foldersOf, nameOfComponent } from './components.ts';
-import { install, printManifests } from './install.ts';
+import { install } from './install.ts';
 import type { InstallRequest } from './plan.ts';
+import { printManifests, printSuccessor } from './print.ts';
 
 /** The flags that `npm run deploy` has too. */
 export interface SharedFlags {
@@ -20,10 +21,16 @@ interface InstallOptions extends SharedFlags, OwnNamespaceFlags {
   readonly image?: string;
   readonly nodeImage?: string | true;
   readonly print?: boolean;
+  readonly from?: string;
 }
 
 export function runInstallCommand(options: InstallOptions, io: CommandIo): Promise<number> {
-  return (options.print === true ? printManifests : install)(installRequestOf(options), io);
+  const { from, print = false } = options;
+  const request = installRequestOf(options);
+  if (from === undefined) return print ? printManifests(request, io) : install(request, io);
+  if (!print)
+    throw usageError('--from needs --print; without both, the command keeps the settings of the cluster');
+  return printSuccessor(from, request, io);
 }
 
 /** Turns the flags into a request. @throws LockwardenError `UsageInvalid` if they contradict each other */

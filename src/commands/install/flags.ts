@@ -11,8 +11,10 @@ Examples:
     lockwarden install --no-audit-only
   Upgrade or repair; a new installation enforces:
     lockwarden install
-  Print the manifests for kubectl:
-    lockwarden install --print > lockwarden.yaml
+  Print the manifests of a new installation, for kubectl:
+    lockwarden install --print --audit-only > lockwarden.yaml
+  Print the upgrade of that file:
+    lockwarden install --print --from lockwarden.yaml > lockwarden.new
 
 It needs kubectl and the role cluster-admin. Unless the release has a published image, the pods run the official Node image, and load
 lockwarden’s program from Secrets.
@@ -22,13 +24,13 @@ ends the rejections. If the namespace was deleted, it needs --audit-only or --no
 
 It names the upgrade steps that this cluster needs. A run that changes the version cannot also change a component or the mode.
 
-With --print, it keeps nothing. Name your components and your image each time, and leave out --audit-only once you enforce.
+--print alone keeps nothing. With --from, it keeps the settings of your file, and stops if the cluster has others.
 
 Exit codes:
   0  an API server calls lockwarden
   1  no API server calls it, or another tool manages the installation
   2  wrong usage, a step must come first, or it cannot know the components,
-     or whether the cluster enforced`;
+     or whether the cluster enforced; or the saved file and the cluster differ`;
 
 /** The flags that `npm run deploy` has too. */
 export function withSharedFlags<T extends Command>(command: T): T {
@@ -64,6 +66,10 @@ export function addInstallCommand(program: CliCommand): void {
         .conflicts('image'),
     )
     .option('--print', 'print the manifests of a new installation, without contacting a cluster')
+    .option(
+      '--from <file>',
+      'with --print, keep the settings and edits of this saved file, and check them against the cluster',
+    )
     .addHelpText('after', installHelp)
     .runs(async () => (await import('./command.ts')).runInstallCommand);
 }

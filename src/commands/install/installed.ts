@@ -2,14 +2,17 @@
 import { declaredComponentsIn, isBindingOf } from '../../inspect/cluster/snapshot/declared-components.ts';
 import { installedVersionOf } from '../../inspect/cluster/snapshot/health/outdated-replicas.ts';
 import { ownBindingLocation } from '../../inspect/cluster/reading/own-namespace.ts';
+import { loadPolicies } from '../../inspect/cluster/reading/policies.ts';
+import type { LoadedPolicies } from '../../inspect/cluster/snapshot/loaded-policies.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { Deployment, Namespace } from '../../kube-client/objects.ts';
-import { installerOf } from '../../kube-client/owner.ts';
+import { installerOf, type Owner } from '../../kube-client/owner.ts';
 import { get } from '../../kube-client/requests.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
 import { namespaces } from '../../kube-client/resources.ts';
+import { addOnNamespace } from '../../policy/add-ons.ts';
 import { policyResources } from '../../policy/api.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
@@ -35,6 +38,8 @@ export interface Installed {
   /** The components that it really has: without those whose policy was deleted, and with audit-only if the label is set. */
   readonly components: readonly string[];
   readonly lost: Lost;
+  /** The tool that manages it, such as Helm. */
+  readonly owner: Owner | null;
 }
 
 /** What was deleted from an installation of which other objects are left. */
@@ -59,13 +64,14 @@ export const nothingInstalled: Installed = {
   declared: [],
   components: [],
   lost: { namespace: false, mode: false, components: false, image: false, kinds: [] },
+  owner: null,
 };
 
 /**
  * Reads the installation in a namespace: its mode, its components, and what it has lost.
  * @param deleted the namespace as it was, if this run has waited for its deletion
  * @param named the components that the user names
- * @throws LockwardenError `AlreadyGuarded` if another tool manages it; KubeError
+ * @throws KubeError
  */
 export async function readInstalled(
   client: KubeClient,
@@ -76,11 +82,6 @@ export async function readInstalled(
   const deployment = await get(client, deploymentPlace(namespace));
   const binding = await get(client, ownBindingLocation);
   const owner = installerOf(deployment, ['spec', 'selector']) ?? installerOf(binding, ['subjects']);
-  if (owner !== null)
-    throw new LockwardenError(
-      'AlreadyGuarded',
-      `${owner.name} manages lockwarden in \`${namespace}\`, so nothing was changed; upgrade or repair it with that tool, and change its settings in ${owner.place}`,
-    );
   const record = recordIn(binding, namespace);
   const hasClusterObjects =
     isBindingOf(binding, namespace) ||
@@ -97,10 +98,7 @@ export async function readInstalled(
   const arePoliciesLost = kinds.includes('ClusterLockPolicy');
   const kept = arePoliciesLost ? known : await withoutDeletedPolicies(client, known);
   // kubectl may have begun or ended audit-only since.
-  const components = ordered([
-    ...kept.filter((each) => each !== 'audit-only'),
-    ...(enforcement === null ? [] : ['audit-only']),
-  ]);
+  const components = withMode(kept, enforcement);
   const lost = {
     namespace: isNamespaceLost,
     mode: isNamespaceLost && labelled === null,
@@ -110,11 +108,31 @@ export async function readInstalled(
   };
   // The Deployment comes first, because an interrupted run may have written only the ClusterRoleBinding.
   const version = installedVersionOf(deployment, isBindingOf(binding, namespace) ? binding : null) || null;
-  return { version, enforcement, deployment, record, declared: declared ?? [], components, lost };
+  return { version, enforcement, deployment, record, declared: declared ?? [], components, lost, owner };
+}
+
+/** @throws LockwardenError `AlreadyGuarded` if another tool manages the installation */
+export function requireUnmanaged({ owner }: Installed, namespace: string): void {
+  if (owner === null) return;
+  throw new LockwardenError(
+    'AlreadyGuarded',
+    `${owner.name} manages lockwarden in \`${namespace}\`, so nothing was changed; upgrade or repair it with that tool, and change its settings in ${owner.place}`,
+  );
+}
+
+/** The components, with audit-only exactly if the namespace has the enforcement label. */
+export function withMode(components: readonly string[], label: string | null): readonly string[] {
+  const others = components.filter((each) => each !== 'audit-only');
+  return ordered(label === null ? others : [...others, 'audit-only']);
+}
+
+/** Reads the policies that apply in kube-system. */
+export function loadSystemPolicies(client: KubeClient, ownNamespace: string): Promise<LoadedPolicies> {
+  return loadPolicies({ client, namespace: addOnNamespace, ownNamespace }, { isOfOneNamespace: true });
 }
 
 /** The folders of the declared components, or null if they are not known. Those of a later version are left out. */
-function declaredFoldersIn(binding: unknown, namespace: string): readonly string[] | null {
+export function declaredFoldersIn(binding: unknown, namespace: string): readonly string[] | null {
   const names = declaredComponentsIn(binding, namespace);
   return names && ordered(componentNames.filter((each) => names.includes(each)).map(folderOfComponent));
 }

@@ -1,4 +1,5 @@
 /** Keeps an installation from changing between audit-only and enforcing by accident, and says when it does change. Pure. */
+import type { Enforcement } from '../../core/reasons.ts';
 import {
   clausesOf,
   editOfManifests,
@@ -33,8 +34,12 @@ export function requireKnownMode(
   );
 }
 
-const enforces = (label: string | null): boolean =>
-  defaultEnforcementOf(label === null ? {} : { [enforcementLabel]: label }) === 'Deny';
+/** The default enforcement that a value of the namespace's label stands for. */
+export function modeOf(label: string | null): Enforcement {
+  return defaultEnforcementOf(label === null ? {} : { [enforcementLabel]: label });
+}
+
+const enforces = (label: string | null): boolean => modeOf(label) === 'Deny';
 
 /** Says how a run has changed the mode of an earlier installation. @param label the value of the namespace's label after the run */
 export function describeModeChange(
@@ -63,7 +68,8 @@ function warnOfOutdated(saved: SavedManifests): string {
  * The comment above printed manifests, which warns that applying them may change the mode: they are often applied again long afterwards.
  * It is worded so that it stays true after the user has deleted the label.
  */
-export function printedHeader(isAuditOnly: boolean): string {
+export function printedHeader(label: string | null): string {
+  const isAuditOnly = !enforces(label);
   const lines = isAuditOnly
     ? [
         `These manifests are audit-only while their Namespace has the label ${enforcementLabel}. To enforce, delete its line.`,

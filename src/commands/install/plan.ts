@@ -3,7 +3,7 @@ import type { KubeconfigFlags } from '../../inspect/cluster/reading/connect.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
-import { ordered, policyComponents } from './components.ts';
+import { nameOfComponent, ordered, policyComponents } from './components.ts';
 import type { Installed } from './installed.ts';
 import { objectsOf, render } from './kubectl.ts';
 import type { Patch } from './overlay.ts';
@@ -59,7 +59,7 @@ export function componentsFor(
 }
 
 interface Target {
-  /** The connection to the cluster. Null with `--print`. */
+  /** The connection to the cluster. Null if the manifests are only printed. */
   readonly client: KubeClient | null;
   readonly installed: Installed;
   readonly namespace: string;
@@ -95,6 +95,20 @@ export async function planOf(
   });
   const image = source.image ?? program?.runtime.base ?? shipped.image;
   return { namespace, before, components, source, image, program, manifests };
+}
+
+export function describePlan(
+  { namespace, components, source, image }: Plan,
+  { resolveImage }: InstallRequest,
+): readonly string[] {
+  const isKept = source.kind === 'image' && source.image !== null && resolveImage === null;
+  const aboutKeptImage = isKept ? ', which stays until you give another with --image' : '';
+  const remark = source.kind === 'program' ? ', with the program from Secrets' : aboutKeptImage;
+  return [
+    `Namespace: ${namespace}`,
+    `Components: ${components.map(nameOfComponent).join(', ') || 'none'}`,
+    `Image: ${image}${remark}`,
+  ];
 }
 
 /** Keeps the value of the enforcement label, unless this run begins or ends audit-only. */

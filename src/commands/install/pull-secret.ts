@@ -1,5 +1,6 @@
 /** The Secret with which pods pull the image. The user creates it, so the installer never copies credentials into a cluster. */
 import type { KubeClient } from '../../kube-client/client.ts';
+import type { Deployment } from '../../kube-client/objects.ts';
 import { get } from '../../kube-client/requests.ts';
 import { secrets } from '../../kube-client/resources.ts';
 import { usageError } from '../../runtime/errors.ts';
@@ -25,13 +26,16 @@ export async function choosePullSecrets(
 ): Promise<readonly string[]> {
   if (wanted === null) {
     const installed = await get(client, deploymentPlace(namespace));
-    if (installed === null) return recorded;
-    return installed.spec?.template?.spec?.imagePullSecrets?.map(({ name = '' }) => name) ?? [];
+    return installed === null ? recorded : pullSecretsOf(installed);
   }
   const secret = await get(client, { ...secrets, namespace, name: wanted });
   if (pullTypes.includes(secret?.type ?? '')) return [wanted];
   const problem = secret === null ? 'does not exist' : 'is not of the type for registries';
   throw usageError(`the Secret \`${wanted}\` in \`${namespace}\` ${problem}; ${creation()}`);
+}
+
+export function pullSecretsOf(deployment: Deployment | null): readonly string[] {
+  return deployment?.spec?.template?.spec?.imagePullSecrets?.map(({ name = '' }) => name) ?? [];
 }
 
 /** Names the Secrets that are gone. The run goes on, because it creates their namespace, and nodes may have the image. @throws KubeError */

@@ -1,8 +1,8 @@
 /** Keeps a run that is meant to change a component or the mode from also changing the version, and says which version it installs. Pure. */
-import { defaultEnforcementOf, enforcementLabel } from '../../policy/built-in.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import type { Installed } from './installed.ts';
+import { modeOf } from './mode.ts';
 import { componentsFor, type InstallRequest } from './plan.ts';
 
 /**
@@ -35,7 +35,7 @@ function changesMode(
 ): boolean {
   // The flag then only says what the mode was, and a repair needs it.
   if (lost.mode) return false;
-  const mode = defaultEnforcementOf(enforcement === null ? {} : { [enforcementLabel]: enforcement });
+  const mode = modeOf(enforcement);
   return (
     (added.includes('audit-only') && mode !== 'Audit') || (removed.includes('audit-only') && mode !== 'Deny')
   );

@@ -107,7 +107,7 @@ export function foreignNamespaceOf({ spec }: AdmissionPolicyBinding, ownNamespac
  * namespace, as manifests/base/kustomize-config.yaml does.
  */
 export function moveAdvice(ownNamespace: string): string {
-  return `kustomize’s \`namespace:\` moves only a part of a rendered file. In your kustomization, replace that file with the folder manifests/base, or print it with \`--namespace ${ownNamespace}\` (without audit-only, if you now enforce). Then apply it again`;
+  return `kustomize’s \`namespace:\` moves only a part of a rendered file. In your kustomization, replace that file with the folder manifests/base, or print it with \`--namespace ${ownNamespace}\`. Either way, add your components and image, and audit-only unless you enforce. Then apply it again`;
 }
 
 function hasLabels(selector: LabelSelector | undefined): boolean {
