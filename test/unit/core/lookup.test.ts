@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { lookupFor } from '../../../src/core/lookup.ts';
+import { lookupFor, processLookupFor } from '../../../src/core/lookup.ts';
 import { garbageCollectorUser } from '../../../src/core/holder/identity.ts';
 import { holderPod, user, remove, tombstone } from '../../support/locks.ts';
-import { election, change, creation, knowing, contextOf } from './writes.ts';
+import { uuid, podRef, election, change, creation, knowing, contextOf } from './writes.ts';
 
 const askedPod = (...given: Parameters<typeof contextOf>) => lookupFor(contextOf(...given))?.pod ?? null;
 
@@ -33,3 +33,11 @@ describe('the holder’s pod is looked up', () => {
     expect(askedPod({ ...write, dryRun: true }, known)).toBeNull();
   });
 });
+
+it.each([
+  ['the UUID of a mutex', { holder: uuid, durationS: 600 }, true],
+  ['a name that an operator has written into an election', { holder: 'site-b' }, true],
+  ['the UUID of an election', { holder: uuid }, undefined],
+])('whether a renewal after the end of a pod shows another pod, for %s', (_, held, isShown) =>
+  expect(processLookupFor(podRef('operator'), election(held))?.anyPodMayRenew).toBe(isShown),
+);
