@@ -1497,7 +1497,7 @@ spec:
       lockwarden-
     reason: Forbidden
   - expression: request.kind.kind != 'RoleBinding' || oldObject.metadata.name.split('.')[0]
-      == 'lockwarden-suspended'
+      == 'lockwarden-suspended' || dyn(oldObject).roleRef.name == 'lockwarden-suspended'
     message: lockwarden's account may delete only the RoleBindings of suspensions
     reason: Forbidden
   variables:

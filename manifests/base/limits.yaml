@@ -117,7 +117,9 @@ spec:
     # Other RoleBindings give permissions to lockwarden itself, and to the people on call.
     - message: lockwarden's account may delete only the RoleBindings of suspensions
       reason: Forbidden
-      expression: request.kind.kind != 'RoleBinding' || oldObject.metadata.name.split('.')[0] == 'lockwarden-suspended'
+      expression: >-
+        request.kind.kind != 'RoleBinding' || oldObject.metadata.name.split('.')[0] == 'lockwarden-suspended'
+        || dyn(oldObject).roleRef.name == 'lockwarden-suspended'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -27,10 +27,12 @@ interface EventRecorderOptions {
   /** Called for each Event that is dropped. `noRoom`: the queue was full or closed. */
   readonly onDrop?: (why: 'noRoom' | 'notWritten') => void;
   readonly sleep: Sleep;
+  /** How many different Events the queue holds. */
+  readonly seriesMax?: number;
 }
 
-/** LIMIT: a series takes about 1 KiB. Elections and rotations come one at a time, so only a flood of Events fills the queue. */
-const seriesMax = 256;
+/** LIMIT: a series takes about 1 KiB. Only a flood of Events fills the queue. */
+const defaultSeriesMax = 256;
 /** Matches the errors for a namespace that is terminating or gone. Its Events go with it, so one that comes too late is no loss. */
 const deletedNamespace = /because it is being terminated|namespaces "[^"]+" not found/;
 /**
@@ -127,6 +129,7 @@ export class EventRecorder {
    * still full.
    */
   #makeRoom(now: number): boolean {
+    const { seriesMax = defaultSeriesMax } = this.#options;
     for (const [key, { seenAt, handled, count }] of this.#queue) {
       const isFull = this.#queue.size >= seriesMax;
       if (handled === count && (isFull || count === 0 || now - seenAt >= seriesWindowMs))

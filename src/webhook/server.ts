@@ -72,7 +72,8 @@ function addWatches(context: ReplicaDependencies, { add }: ReplicaComponents) {
     if (bounds !== null) metrics.serverClockWidthSeconds.set((bounds.max - bounds.min) / 1000);
   });
   const pauses = periodicTask(pauseCheckMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
-  const events = createEventRecorder({ ...common, config, metrics, nowMs });
+  // LIMIT: a thousand namespaces can be suspended and resumed at once, and each of those changes has two Events.
+  const events = createEventRecorder({ ...common, config, metrics, nowMs }, { seriesMax: 4_096 });
   const lockEvents = createEventRecorder({ ...common, config, metrics, nowMs });
   const locks = new LockWatches({ ...common, config, metrics, failures, memories, sync, readiness });
   const policies = new PolicyWatch({ ...common, config, metrics, failures, memories, sync, nowMs, locks });

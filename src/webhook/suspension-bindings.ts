@@ -1,4 +1,4 @@
-/** Watches the RoleBindings in lockwarden's namespace, and caches those that are suspensions. */
+/** Watches the RoleBindings in lockwarden's namespace, and caches the suspensions that they store. */
 import { listAt, textAt } from '../general/json.ts';
 import type { KubeRequest } from '../kube-client/client.ts';
 import { levelOfInterruption, type KubeError } from '../kube-client/errors.ts';
@@ -7,7 +7,7 @@ import { collectionPath } from '../kube-client/paths.ts';
 import { isOlderVersion, type WatchedObject, type WatchedResource } from '../kube-client/resource.ts';
 import { roleBindings } from '../kube-client/resources.ts';
 import { Watch, type WatchEventHandler } from '../kube-client/watch.ts';
-import { isSuspensionBinding } from './judge/suspension.ts';
+import { suspensionsStoredIn, type StoredSuspension } from './judge/suspension.ts';
 import type { CommonDependencyKeys, PickDependencies } from './replica/context.ts';
 
 interface Options extends PickDependencies<CommonDependencyKeys, 'namespace'> {
@@ -21,7 +21,7 @@ export class SuspensionBindings {
   readonly #options: Options;
   readonly #resource: WatchedResource<RoleBinding>;
   readonly #watch: Watch<RoleBinding>;
-  #byName = new Map<string, RoleBinding>();
+  #byName = new Map<string, readonly StoredSuspension[]>();
   /** Counts the watch's updates, so that a poll can detect one that came while it was in flight. */
   #changes = 0;
   /** The version of the last poll. Older events from a lagging watch are ignored. */
@@ -29,12 +29,13 @@ export class SuspensionBindings {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#resource = { ...roleBindings, namespace: options.config.namespace, passes: isSuspensionBinding };
+    const passes = (binding: RoleBinding): boolean => suspensionsStoredIn(binding).length > 0;
+    this.#resource = { ...roleBindings, namespace: options.config.namespace, passes };
     this.#watch = new Watch(options.client, this.#resource, this.#handler(), options);
   }
 
-  get all(): readonly RoleBinding[] {
-    return [...this.#byName.values()];
+  get all(): readonly StoredSuspension[] {
+    return [...this.#byName.values()].flat();
   }
 
   start(): void {
@@ -52,8 +53,8 @@ export class SuspensionBindings {
     const { body } = await this.#options.client.request({ method: 'GET', path, ...limits });
     if (this.#changes !== before) return;
     this.#polledVersion = textAt(body, 'metadata', 'resourceVersion');
-    const stored = (listAt(body, 'items') as readonly RoleBinding[]).filter(isSuspensionBinding);
-    this.#byName = new Map(stored.map((each) => [each.metadata?.name ?? '', each]));
+    const stored = listAt(body, 'items') as readonly RoleBinding[];
+    this.#byName = new Map(stored.map((each) => [each.metadata?.name ?? '', suspensionsStoredIn(each)]));
     this.#options.onChange();
   }
 
@@ -63,7 +64,11 @@ export class SuspensionBindings {
       this.#changes += 1;
       onChange();
     };
-    const store = ({ name, object }: WatchedObject<RoleBinding>): void => void this.#byName.set(name, object);
+    const store = ({ name, object }: WatchedObject<RoleBinding>): void => {
+      const stored = suspensionsStoredIn(object);
+      if (stored.length > 0) this.#byName.set(name, stored);
+      else this.#byName.delete(name);
+    };
     const forget = ({ name }: { readonly name: string }): void => void this.#byName.delete(name);
     const unlessOutdated = (apply: typeof store) => (event: WatchedObject<RoleBinding>) => {
       if (isOlderVersion(event.resourceVersion, this.#polledVersion)) return;

@@ -1,40 +1,22 @@
-/**
- * Follows the RoleBindings that suspend lockwarden. Every replica reports when a suspension begins or ends, and deletes its RoleBinding when
- * its time has passed.
- */
+/** Puts the stored suspensions into force in a replica, and reports when one begins or ends. */
 import { isDeepStrictEqual } from 'node:util';
-import { isKubeError, nullOnErrorKind } from '../kube-client/errors.ts';
-import type { RoleBinding } from '../kube-client/objects.ts';
-import { Loop, retryAfterOf } from '../runtime/loop.ts';
-import { remove } from '../kube-client/requests.ts';
-import { messageOf } from '../runtime/errors.ts';
+import { isKubeError } from '../kube-client/errors.ts';
+import type { Loop } from '../runtime/loop.ts';
 import {
   byNamespace,
-  readSuspension,
   suspensionEvents,
-  suspensionPlace,
+  suspensionsInForce,
+  type StoredSuspension,
   type Suspension,
+  type SuspensionsInForce,
 } from './judge/suspension.ts';
-import { SuspensionBindings } from './suspension-bindings.ts';
-import type { ReplicaRoster } from './replica/roster.ts';
-import { probeRoundIntervalMs } from './canary/probe-state.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './replica/context.ts';
+import type { ReplicaRoster } from './replica/roster.ts';
+import { SuspensionBindings } from './suspension-bindings.ts';
+import { createSuspensionPoll } from './suspension-poll.ts';
 
-/**
- * LIMIT: `suspend` and `resume` must take effect within three seconds, but a hanging watch is noticed only after minutes. So the
- * RoleBindings are also polled. That is needless while there is no suspension, a probe (`canary/prober.ts`) has just shown that the cluster
- * has none, and this replica rejects nothing. Readiness does not depend on the poll, or an API server outage would make all replicas unready.
- */
-const pollMs = 2_000;
-/** LIMIT: a probe's answer counts until the next one is due, with a margin for the request, and for less than those three seconds. */
-const probeValidMs = probeRoundIntervalMs + 120;
-/**
- * LIMIT: the RoleBindings are read this often whatever probes show, because they rely on the cluster's authorizer, which may ignore
- * RoleBindings.
- */
-const readGapMaxMs = 60_000;
-/** LIMIT: a replica that may not read the RoleBindings should not fill the audit log with denials. */
-const forbiddenMs = 60_000;
+/** LIMIT: API servers keep an Event for an hour by default. Until then, its fixed name keeps it from being stored again. */
+const eventLifeMs = 3_600_000;
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'controls' | 'metrics' | 'nowMs' | 'readiness' | 'sync',
@@ -47,126 +29,92 @@ interface Options extends PickDependencies<
 
 export class SuspensionWatch {
   readonly #options: Options;
-  readonly #observed: SuspensionBindings;
-  readonly #loop: Loop;
-  #inForce: readonly Suspension[] = [];
-  #readAt = -Infinity;
+  readonly #bindings: SuspensionBindings;
+  readonly #poll: Loop;
+  /** Null until the RoleBindings have been read. */
+  #inForce: SuspensionsInForce | null = null;
 
   constructor(options: Options) {
-    const { controls, metrics, sync, logger, sleep } = options;
+    const { controls, metrics, sync } = options;
     this.#options = options;
-    this.#observed = new SuspensionBindings({
+    this.#bindings = new SuspensionBindings({
       ...options,
-      onChange: () => this.#changed(),
+      onChange: () => {
+        this.#update();
+        sync.listed('Suspension');
+      },
       // A replica that may not read the RoleBindings cannot be suspended, but must go on protecting locks.
       onLost: (error) => {
         if (isKubeError(error, 'forbidden', 'not-found')) sync.listed('Suspension');
       },
     });
-    this.#loop = new Loop({
-      check: (signal) => this.#check(signal),
-      onError: (error, retryInMs) =>
-        logger.warn({ reason: messageOf(error), retryInMs }, 'suspension not ended'),
-      retryMs: pollMs,
-      sleep,
-    });
+    this.#poll = createSuspensionPoll(options, this.#bindings);
     sync.addRequired('Suspension');
     metrics.protection.suspended.follow(() => Number(controls.suspension !== null));
   }
 
   start(): void {
-    this.#observed.start();
-    this.#loop.start();
+    this.#bindings.start();
+    this.#poll.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#observed.stop(), this.#loop.stop()]);
+    await Promise.all([this.#bindings.stop(), this.#poll.stop()]);
   }
 
-  #changed(): void {
-    const { controls, sync } = this.#options;
+  #update(): void {
+    const { controls, roster, onChange } = this.#options;
     const before = this.#inForce;
-    const after = this.#observed.all.map(readSuspension);
-    const begun = after.filter((each) => !before.some((old) => isDeepStrictEqual(old, each)));
-    const ended = before.filter((old) => !after.some((each) => each.namespace === old.namespace));
-    if (begun.length + ended.length > 0) {
-      this.#inForce = after;
-      controls.suspension = after.find(({ namespace }) => namespace === undefined) ?? null;
-      controls.suspendedNamespaces = byNamespace(after);
-      for (const each of ended) this.#announce(each, 'ended');
-      for (const each of begun) this.#announce(each, 'begun');
-      this.#publish();
-      this.#loop.wake();
-      this.#options.onChange();
-    }
-    sync.listed('Suspension');
-  }
-
-  #announce(suspension: Suspension, change: 'begun' | 'ended'): void {
-    const { config, events, logger, readiness } = this.#options;
-    const { namespace, by, reason, since, until, unreadableUntil } = suspension;
-    const isOver = change === 'ended';
-    const fields = { by, reason, since, until, unreadableUntil };
-    for (const event of suspensionEvents(config.namespace, suspension, change)) events.record(event);
-    if (namespace !== undefined) {
-      if (isOver) logger.info({ namespace }, 'namespace resumed');
-      else logger.warn({ namespace, ...fields }, 'namespace suspended');
-      return;
-    }
-    // `/readyz` shows what this replica believes. One that cannot reach the API server learns late that a suspension has ended.
-    readiness.setDetail('suspension', { fine: isOver, why: isOver ? 'ended' : 'nothing is rejected' });
-    if (isOver) logger.info({}, 'lockwarden resumed');
-    else logger.warn(fields, 'lockwarden suspended');
-  }
-
-  /** Puts the suspensions into the metrics and the replica's report. */
-  #publish(): void {
-    const { controls, metrics, roster } = this.#options;
-    const { suspension: ofCluster, namespaceSuspension: ofNamespace } = metrics.protection;
-    ofCluster.reset();
-    ofNamespace.reset();
-    for (const { namespace, by, reason, until } of this.#inForce) {
-      const labels = { user: by, reason, until: until ?? 'somebody resumes' };
-      if (namespace === undefined) ofCluster.set(labels, 1);
-      else ofNamespace.set({ suspended_namespace: namespace, ...labels }, 1);
-    }
-    roster.reportSuspensions([...controls.suspendedNamespaces.values()]);
-  }
-
-  async #check(signal: AbortSignal): Promise<number> {
-    const now = this.#options.clock.monotonicMs();
-    const dueAt = this.#pollDueAt();
-    // A rejection does not wake the loop, so the pause is short.
-    if (now < dueAt) return Math.min(dueAt - now, pollMs);
-    this.#readAt = now;
-    try {
-      await this.#observed.poll({ timeoutMs: pollMs, signal });
-    } catch (error) {
-      // The watch and the probes already log why the API server does not respond.
-      return isKubeError(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
-    }
-    const pauses = await Promise.all(this.#observed.all.map((each) => this.#endIfDue(each, signal)));
-    return Math.min(pollMs, ...pauses);
-  }
-
-  #pollDueAt(): number {
-    const { seenNotSuspendedAt, rejectedAt } = this.#options.controls;
-    if (this.#inForce.length > 0 || rejectedAt >= this.#readAt) return -Infinity;
-    return Math.min(seenNotSuspendedAt + probeValidMs, this.#readAt + readGapMaxMs);
-  }
-
-  /** Ends a suspension whose time has passed. Resolves to the time until it must be looked at again. */
-  async #endIfDue(binding: RoleBinding, signal: AbortSignal): Promise<number> {
-    const { config, client, nowMs } = this.#options;
-    const { namespace, until } = readSuspension(binding);
-    const leftMs = until === null ? Infinity : Date.parse(until) - nowMs();
-    if (leftMs > 0) return leftMs;
-    // The preconditions keep a suspension that somebody has just extended.
-    const { uid = '', resourceVersion = '' } = binding.metadata ?? {};
-    const body = { preconditions: { uid, resourceVersion } };
-    await remove(client, suspensionPlace(config.namespace, namespace), { body, signal }).catch(
-      nullOnErrorKind('not-found', 'conflict'),
+    const after = suspensionsInForce(this.#bindings.all);
+    this.#inForce = after;
+    const ended = [...(before?.values() ?? [])].filter(({ suspension }) => !after.has(suspension.namespace));
+    const begun = [...after.values()].filter(
+      ({ suspension }) => !isDeepStrictEqual(suspension, before?.get(suspension.namespace)?.suspension),
     );
-    return Infinity;
+    if (ended.length + begun.length === 0) return;
+
+    const suspensions = [...after.values()].map(({ suspension }) => suspension);
+    controls.suspension = after.get(undefined)?.suspension ?? null;
+    controls.suspendedNamespaces = byNamespace(suspensions);
+    for (const each of ended) this.#reportEnd(each);
+    for (const each of begun) this.#reportBeginning(each, before);
+    roster.reportSuspensions(suspensions);
+    onChange();
+  }
+
+  #reportBeginning(stored: StoredSuspension, before: SuspensionsInForce | null): void {
+    const { events, logger, nowMs, readiness } = this.#options;
+    const { namespace, ...terms } = stored.suspension;
+    const replaced = before?.get(namespace);
+    if (replaced !== undefined) this.#seriesOf(replaced.suspension).remove();
+    this.#seriesOf(stored.suspension).set();
+    // An old suspension is no news at a replica's start. A recent one may have begun while no replica ran.
+    const isNews = before !== null || nowMs() - Date.parse(terms.since) < eventLifeMs;
+    if (isNews) for (const event of suspensionEvents(stored, 'begun')) events.record(event);
+    if (namespace === undefined) {
+      // `/readyz` shows what this replica believes. One that cannot reach the API server learns late that a suspension has ended.
+      readiness.setDetail('suspension', { fine: false, why: 'nothing is rejected' });
+      logger.warn(terms, 'lockwarden suspended');
+    } else logger.warn({ namespace, ...terms }, 'namespace suspended');
+  }
+
+  #reportEnd(stored: StoredSuspension): void {
+    const { events, logger, readiness } = this.#options;
+    const { namespace } = stored.suspension;
+    this.#seriesOf(stored.suspension).remove();
+    for (const event of suspensionEvents(stored, 'ended')) events.record(event);
+    if (namespace === undefined) {
+      readiness.setDetail('suspension', { fine: true, why: 'ended' });
+      logger.info({}, 'lockwarden resumed');
+    } else logger.info({ namespace }, 'namespace resumed');
+  }
+
+  /** The series of the metrics that describes a suspension. */
+  #seriesOf({ namespace, by, reason, until }: Suspension) {
+    const { suspension: ofCluster, namespaceSuspension: ofNamespace } = this.#options.metrics.protection;
+    const gauge = namespace === undefined ? ofCluster : ofNamespace;
+    const terms = { user: by, reason, until: until ?? 'somebody resumes' };
+    const labels = namespace === undefined ? terms : { suspended_namespace: namespace, ...terms };
+    return { set: () => gauge.set(labels, 1), remove: () => gauge.remove(labels) };
   }
 }

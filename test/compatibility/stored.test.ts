@@ -23,7 +23,7 @@ import { fenceObjects } from '../../src/extras/fences/objects.ts';
 import { parseFence } from '../../src/extras/fences/parse.ts';
 import { installedStandInScope } from '../../src/features/stand-in/installed.ts';
 import { standInSettingsFor } from '../../src/features/stand-in/scope.ts';
-import { readSuspension, suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
+import { suspensionRoleBinding, suspensionsStoredIn } from '../../src/webhook/judge/suspension.ts';
 import { defaultEnforcementOf } from '../../src/policy/built-in.ts';
 import { checksSinceOf } from '../../src/policy/checks.ts';
 import type { Labels } from '../../src/policy/selector.ts';
@@ -191,7 +191,7 @@ describe.each(releases)('format $format, as $name has stored it', ({ name: relea
 
   it('the suspension, whose binding grants what the webhook entries ask for', () => {
     const binding = object('RoleBinding-lockwarden-suspended');
-    const suspension = readSuspension(binding);
+    const { suspension } = suspensionsStoredIn(binding)[0]!;
     expect(suspension).toMatchObject({ by: 'sandbox-admin', reason: 'INC-42' });
     expect(Date.parse(suspension.until ?? '') - Date.parse(suspension.since)).toBeCloseTo(7_200_000, -4);
     expect(binding).toMatchObject(suspensionRoleBinding('lockwarden-system', suspension));

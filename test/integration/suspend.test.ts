@@ -4,6 +4,10 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import type { ClusterStatus } from '../../src/commands/status/report.ts';
 import { listAt, textAt } from '../../src/general/json.ts';
+import type { RoleBinding } from '../../src/kube-client/objects.ts';
+import { create } from '../../src/kube-client/requests.ts';
+import { roleBindings, roles, subjectAccessReviews } from '../../src/kube-client/resources.ts';
+import { suspensionRole, suspensionsStoredIn } from '../../src/webhook/judge/suspension.ts';
 import { failureOf, microTime, Namespace } from '../support/kube-client/cluster.ts';
 import { allPermissions, createTestNamespace } from '../support/identities.ts';
 import { createFencedTeam, createWork, podNames, work } from './extras/fences/fenced-team.ts';
@@ -180,6 +184,101 @@ test('suspend -n stops a policy that fails closed and a fence, each in its names
     });
   expect(await installation.steal('closed', closed)).toContain('PrematureTakeover');
   expect(await work(oldLeader)).toContain('NotTheHolder');
+});
+
+test('replicas and commands read every RoleBinding as the authorizer does', async () => {
+  const { client } = installation.cluster;
+  const name = 'lockwarden-suspended';
+  const roleRefs = [
+    { kind: 'Role', name: `${name}.team` },
+    { kind: 'ClusterRole', name },
+    { kind: 'ClusterRole', name: 'cluster-admin' },
+    { kind: 'Role', name },
+  ];
+  const subjectsIn = (namespace: string) => [
+    { kind: 'ServiceAccount', name, namespace: 'default' },
+    { kind: 'ServiceAccount', name: 'team', namespace },
+    { kind: 'ServiceAccount', name: `${name}.team` },
+    { kind: 'User', name },
+    { kind: 'User', name: `system:serviceaccount:${namespace}:${name}.team` },
+    { kind: 'Group', name: 'system:authenticated' },
+    { kind: 'Group', name: 'system:serviceaccounts' },
+    { kind: 'Group', name: `system:serviceaccounts:${namespace}` },
+    { kind: 'ServiceAccount', name, namespace },
+  ];
+  // Each RoleBinding has a namespace of its own, which stands for lockwarden's.
+  const bindings: RoleBinding[] = [];
+  for (const roleRef of roleRefs)
+    for (const index of subjectsIn('').keys()) {
+      const namespace = `home-${bindings.length}`;
+      const subjects = subjectsIn(namespace).slice(index, index + 1);
+      await Namespace.create(client, namespace);
+      await create(client, { ...roles, namespace }, suspensionRole);
+      bindings.push(
+        await create(
+          client,
+          { ...roleBindings, namespace },
+          { metadata: { name: 'any' }, roleRef, subjects },
+        ),
+      );
+    }
+
+  const isGranted = async (namespace: string, account: string): Promise<boolean> => {
+    const spec = {
+      user: `system:serviceaccount:${namespace}:${account}`,
+      groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`],
+      resourceAttributes: { group: 'lockwarden.dev', resource: 'suspensions', verb: 'use', namespace },
+    };
+    const { status: answer } = await create(client, subjectAccessReviews, { spec });
+    return answer?.allowed === true && answer.reason?.includes(name) === true;
+  };
+  // Once the authorizer knows the last RoleBinding, it knows all.
+  await vi.waitFor(
+    async () => expect(await isGranted(`home-${bindings.length - 1}`, name)).toBe(true),
+    patience,
+  );
+  for (const binding of bindings) {
+    const namespace = binding.metadata?.namespace ?? '';
+    const ofTeam = (await isGranted(namespace, `${name}.team`)) ? ['team'] : [];
+    const expected = (await isGranted(namespace, name)) ? [undefined] : ofTeam;
+    const read = suspensionsStoredIn(binding).map(({ suspension }) => suspension.namespace);
+    expect(read, JSON.stringify([binding.roleRef, binding.subjects])).toEqual(expected);
+  }
+});
+
+test('the subjects of a typed RoleBinding are suspended, resumed one by one, and ended in time', async () => {
+  const kubectl = 'kubectl -n lockwarden-system';
+  const account = '--serviceaccount=lockwarden-system:lockwarden-suspended';
+  await installation.shell(
+    `${kubectl} create rolebinding incident --role=lockwarden-suspended ${account} ${account}.closed`,
+  );
+  expect(await status()).toMatchObject({
+    state: 'Suspended',
+    suspendedNamespaces: [{ namespace: 'closed' }],
+  });
+  await replica().untilMetric('lockwarden_suspended', {}, (value) => value === 1);
+
+  expect(await installation.lockwarden('resume')).toMatchObject({ code: 0 });
+  expect(await installation.steal('default', plain)).toContain('PrematureTakeover');
+  expect(await installation.steal('closed', closed)).toBeNull();
+
+  await installation.shell(
+    `${kubectl} annotate rolebinding incident lockwarden.dev/until=2020-01-01T00:00:00Z`,
+  );
+  await installation.shell(`${kubectl} wait rolebinding/incident --for=delete --timeout=2m`);
+  await installation.untilRejected('closed', closed, 'PrematureTakeover');
+});
+
+test('a RoleBinding with a mistyped role suspends nothing, and suspend replaces it', async () => {
+  const name = 'lockwarden-suspended.closed';
+  await installation.shell(
+    `kubectl -n lockwarden-system create rolebinding ${name} --role=${name} --serviceaccount=lockwarden-system:${name}`,
+  );
+  expect(await status()).not.toHaveProperty('suspendedNamespaces');
+  expect(await installation.lockwarden('suspend', '-n', 'closed', '--reason=again')).toMatchObject({
+    code: 0,
+  });
+  expect(await installation.lockwarden('resume', '-n', 'closed')).toMatchObject({ code: 0 });
 });
 
 test('suspend -n works while all replicas are dead, and a new replica ends it when its time has passed', async () => {

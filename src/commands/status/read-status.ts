@@ -42,6 +42,8 @@ import { readSeenHeartbeats, readStandInWait, isStandInUnverified } from './stan
 import { readTokenRepair } from '../../inspect/cluster/reading/read-token-repair.ts';
 import { nullOnKubeError } from '../../kube-client/errors.ts';
 import { replicasWithoutToken } from '../../inspect/cluster/checks/token-repair.ts';
+import { namespaceSuspensionsIn } from '../../inspect/cluster/checks/suspended.ts';
+import { readReservedLocks } from '../../inspect/cluster/reading/suspensions.ts';
 
 type StatusScope = ReadScope & { readonly config?: KubeConfig };
 
@@ -87,7 +89,8 @@ export async function readStatus(
   };
   const tested = await withStandInTest(scope, { ...snapshot, objects, ...narrowed });
   const explained = await withNoPods(client, await withCauseOfSilence(client, tested));
-  const whole = await withTrials(client, await withTokenRepair(client, explained));
+  const tried = await withTrials(client, await withTokenRepair(client, explained));
+  const whole = await withReservedLocks(scope, tried);
   // The advice leaves out a `-n` that has no installation. A poll keeps it, because lockwarden may yet be installed there.
   if (isThorough && ['Elsewhere', 'NotInstalled'].includes(whole.own.state)) omitNamespaceFromAdvice();
   const report = clusterStatusOf(whole, { secret, lease });
@@ -120,6 +123,13 @@ async function withTrials(client: KubeClient, snapshot: ClusterSnapshot): Promis
   const locks = lockRowsOf(snapshot).filter(needsTrial);
   const trials = await runTrials(client, team.namespace, locks, context.policies.store);
   return { ...snapshot, team: { ...team, trials } };
+}
+
+/** During a suspension, adds the locks that its end would leave without a leader for a while. */
+async function withReservedLocks(scope: ReadScope, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
+  if (snapshot.own.suspension === null && namespaceSuspensionsIn(snapshot).length === 0) return snapshot;
+  const reservedLocks = await readReservedLocks(scope, snapshot);
+  return { ...snapshot, objects: { ...snapshot.objects, reservedLocks } };
 }
 
 async function withClusterNotes(client: KubeClient, report: StatusReport): Promise<StatusReport> {

@@ -1,8 +1,10 @@
 /** `lockwarden resume`: ends a suspension, and waits until dry runs show that locks are protected again. */
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
-import { whyResumingBlocks } from '../../inspect/cluster/checks/suspended.ts';
+import { describeReservedLocks, whyResumingBlocks } from '../../inspect/cluster/checks/suspended.ts';
+import { readReservedLocks } from '../../inspect/cluster/reading/suspensions.ts';
 import { readStatus } from '../status/read-status.ts';
-import { endSuspension, readResumeWait } from './suspension.ts';
+import { endSuspension } from './binding.ts';
+import { readResumeWait } from './suspension.ts';
 import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { shellStep } from '../../text/print/advice.ts';
 import { printable } from '../../text/print/text.ts';
@@ -54,6 +56,8 @@ async function proveProtection(scope: ReadScope, resumption: Resumption, io: Com
       io,
       `Warning: ${blocks}. To suspend it again: ${shellStep`lockwarden suspend ${forTeam} --reason TEXT`}`,
     );
+  const reserved = wasSuspended && health !== null ? await readReservedLocks(scope, health) : [];
+  if (reserved.length > 0) say(io, describeReservedLocks(reserved));
   // Waiting will neither grant a permission, nor end the suspension of the whole cluster.
   const isDenied = health?.own.obstacle?.kind === 'Unread' && health.own.doubt?.kind === 'Denied';
   const staysSuspended = target.namespace !== undefined && health?.own.state === 'Suspended';

@@ -2,7 +2,8 @@
 import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
 import { describeLeftOverEntry, hasLiveHeartbeat } from './leftovers.ts';
-import { verifySuspension, recordSuspensionEvents, storeSuspension } from './suspension.ts';
+import { storeSuspension } from './binding.ts';
+import { verifySuspension, recordSuspensionEvents } from './suspension.ts';
 import {
   describeSuspension,
   resumeStep,
@@ -38,10 +39,10 @@ export async function runSuspendCommand(options: SuspendOptions, io: CommandIo):
   return withKubeClient(kubeconfigOf(options), async (client) => {
     const target = await findTarget(client, named, options, io);
     await requireTargetNamespace(client, target);
-    const suspension = await storeSuspension(client, target, reason, forMs);
-    say(`${whatIsSuspended(target)} is ${describeSuspension(suspension)}`);
+    const stored = await storeSuspension(client, target, reason, forMs);
+    say(`${whatIsSuspended(target)} is ${describeSuspension(stored.suspension)}`);
     const { problems, passed } = await verifySuspension(client, target, io);
-    await recordSuspensionEvents(client, target.ownNamespace, suspension);
+    await recordSuspensionEvents(client, stored);
     for (const problem of problems) say(`But ${problem}`);
     const where = target.namespace === undefined ? '' : ` in ${target.namespace}`;
     if (problems.length === 0)

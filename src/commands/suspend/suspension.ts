@@ -1,26 +1,19 @@
-/** Stores and ends a suspension, which a RoleBinding marks, and verifies that the change has taken effect. */
+/** Verifies that a suspension or its end has taken effect, and announces a suspension. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeError, KubeError, nullOnErrorKind, nullOnKubeError } from '../../kube-client/errors.ts';
-import { readOwnUsername } from '../../kube-client/own-user.ts';
-import { create, remove, update } from '../../kube-client/requests.ts';
-import { roles } from '../../kube-client/resources.ts';
+import { KubeError } from '../../kube-client/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { describeLock } from '../../core/lock.ts';
 import {
-  readSuspension,
   suspensionEvents,
   suspensionIn,
-  suspensionRoleBinding,
-  suspensionPlace,
-  suspensionRole,
+  type StoredSuspension,
   type Suspension,
 } from '../../webhook/judge/suspension.ts';
-import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { readServerTimeMs } from '../../inspect/cluster/reading/installation.ts';
 import { readPolicies } from '../../inspect/cluster/reading/policies.ts';
 import { readHealthSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
 import type { ReadScope } from '../../inspect/cluster/reading/read.ts';
-import { describeLeftOverEntry, describeWayOut, findLeftovers } from './leftovers.ts';
+import { findLeftovers } from './leftovers.ts';
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
 import type { EventContent } from '../../kube-client/event.ts';
 import type { SuspensionTarget } from './target.ts';
@@ -29,48 +22,6 @@ import { createEvent } from '../../kube-client/event-recorder.ts';
 /** LIMIT: the documented maximum for a suspension to take effect. Replicas and the API servers' RBAC caches usually need a tenth of it. */
 const settleMs = 3_000;
 const retryMs = 200;
-
-/**
- * Stores a suspension: creates its RoleBinding, or replaces an existing one.
- * @throws KubeError, LockwardenError
- */
-export async function storeSuspension(
-  client: KubeClient,
-  { ownNamespace, namespace }: SuspensionTarget,
-  reason: string,
-  forMs: number | null,
-): Promise<Suspension> {
-  const [by, nowMs] = await Promise.all([readOwnUsername(client), readServerTimeMs(client)]);
-  // The stored time has whole seconds, so the end is rounded up.
-  const until = forMs === null ? null : formatRfc3339Seconds(nowMs + forMs + 999);
-  const place = suspensionPlace(ownNamespace, namespace);
-  const body = suspensionRoleBinding(ownNamespace, { namespace, by, reason, until });
-  try {
-    // The Role is missing if lockwarden was installed without its manifests.
-    await create(client, { ...roles, namespace: ownNamespace }, suspensionRole).catch(
-      nullOnErrorKind('already-exists', 'forbidden'),
-    );
-    const created = await create(client, place, body).catch(nullOnErrorKind('already-exists'));
-    return readSuspension(created ?? (await update(client, place, body)));
-  } catch (error) {
-    if (!isKubeError(error, 'forbidden', 'not-found')) throw error;
-    const leftOver =
-      (await nullOnKubeError(describeWayOut(client))) ??
-      (await nullOnKubeError(describeLeftOverEntry(client, ownNamespace)));
-    const advice = leftOver === null ? '' : `. ${leftOver}`;
-    // A namespace that is being deleted forbids new objects.
-    if (error.kind === 'forbidden')
-      throw new KubeError('forbidden', `nothing was suspended: ${describeDenial(error)}${advice}`);
-    const why = `the namespace \`${ownNamespace}\` does not exist${advice || '; if it runs in another, name that in the variable LOCKWARDEN_NAMESPACE'}`;
-    throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
-  }
-}
-
-/** Words a 403. If a permission is missing, it points to the role that has no more than these commands need. */
-function describeDenial({ message, missing }: KubeError): string {
-  if (missing === null) return message;
-  return `${message} (for the on-call role, see docs/operations.md#a-role-for-suspend-and-resume)`;
-}
 
 interface SuspensionCheck {
   /** A sentence for each part of lockwarden that still rejects, or could not be checked. */
@@ -116,34 +67,10 @@ function unchecked(results: readonly TheftDryRunResult[]): readonly string[] {
  * Records the Events about the suspension. Replicas record them too, but perhaps none is running. A failure is ignored, because the
  * suspension does not depend on them.
  */
-export async function recordSuspensionEvents(
-  client: KubeClient,
-  ownNamespace: string,
-  suspension: Suspension,
-): Promise<void> {
+export async function recordSuspensionEvents(client: KubeClient, stored: StoredSuspension): Promise<void> {
   const record = async (content: EventContent) =>
     createEvent(client, content, await readServerTimeMs(client), 'lockwarden-suspend');
-  await Promise.allSettled(suspensionEvents(ownNamespace, suspension, 'begun').map(record));
-}
-
-/**
- * Deletes the suspension's RoleBinding, and resolves to whether there was one.
- * @throws KubeError
- */
-export async function endSuspension(
-  client: KubeClient,
-  { ownNamespace, namespace }: SuspensionTarget,
-): Promise<boolean> {
-  try {
-    return (
-      (await remove(client, suspensionPlace(ownNamespace, namespace)).catch(nullOnErrorKind('not-found'))) !==
-      null
-    );
-  } catch (error) {
-    throw isKubeError(error, 'forbidden')
-      ? new KubeError('forbidden', `nothing was resumed: ${describeDenial(error)}`)
-      : error;
-  }
+  await Promise.allSettled(suspensionEvents(stored, 'begun').map(record));
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Lists the objects that `lockwarden uninstall` looks for (see parts.ts). It reads only metadata, and so never the content of a Secret. */
+/** Lists the objects that `lockwarden uninstall` looks for (see parts.ts). It never reads the content of a Secret. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
@@ -15,13 +15,15 @@ export interface FoundObject extends ObjectLocation<KubeObject> {
  */
 export async function findGroup(
   client: KubeClient,
-  { resource, has }: ObjectGroup,
+  { resource, has, hasByContent }: ObjectGroup,
   namespace?: string,
 ): Promise<readonly FoundObject[]> {
   const found: FoundObject[] = [];
-  await forEachListed(client, { ...resource, namespace, metadataOnly: true }, ({ name, object }) => {
+  const metadataOnly = hasByContent === undefined;
+  await forEachListed(client, { ...resource, namespace, metadataOnly }, ({ name, object }) => {
     const { metadata = {} } = object;
-    if (has(metadata)) found.push({ ...resource, namespace: metadata.namespace, name, metadata });
+    if (has(metadata) || hasByContent?.(object))
+      found.push({ ...resource, namespace: metadata.namespace, name, metadata });
   });
   return found;
 }

@@ -12,6 +12,7 @@ import type { Resource } from '../../kube-client/paths.ts';
 import * as kube from '../../kube-client/resources.ts';
 import { factShardNames } from '../../webhook/facts/fact-shard.ts';
 import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { textAt } from '../../general/json.ts';
 import { anchorName, fenceAnchorName } from '../../webhook/registration/anchors.ts';
 import { suspensionName } from '../../webhook/registration/suspension.ts';
 import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
@@ -36,6 +37,8 @@ type Matcher = (metadata: ObjectMeta) => boolean;
 export interface ObjectGroup {
   readonly resource: Resource<KubeObject>;
   readonly has: Matcher;
+  /** Finds further objects by their content, which is read only for this. */
+  readonly hasByContent?: (object: KubeObject) => boolean;
 }
 
 export interface UninstallStep {
@@ -89,8 +92,11 @@ const isStandIn = named(...Object.entries(confiningBindingNames).flat());
 const isAccountLimit = named('lockwarden-limits', 'lockwarden-release-only');
 /** Matches the admission policies that keep the CRDs, and that warn of a change of the mode. */
 const isSafeguard = named('lockwarden-keep-policies', 'lockwarden-keep-fences', 'lockwarden-mode');
-/** Matches the suspension of the cluster, and those of single namespaces. */
+/** Matches the RoleBindings that `suspend` writes. */
 const isSuspension: Matcher = ({ name = '' }) => name.split('.')[0] === suspensionName;
+/** A RoleBinding of any name suspends. If it were left, it would suspend the next installation. */
+const bindsSuspensionRole = (binding: KubeObject): boolean =>
+  textAt(binding, 'roleRef', 'name') === suspensionName;
 /** Matches the objects of manifests/examples/on-call.yaml, which let people write every Lease. */
 const isOnCall = named('lockwarden-on-call');
 /** A tool such as Argo CD would bring such an object back, or fail without it. */
@@ -152,7 +158,7 @@ const namespaced = [
   ),
   group(kube.leases, named(ownElectionLeaseName, canaryLeaseName, heartbeatLeaseName)),
   // A suspension ends last, because fences then reject again until the next step.
-  group(kube.roleBindings, isSuspension),
+  { ...group(kube.roleBindings, isSuspension), hasByContent: bindsSuspensionRole },
   group(kube.roles, named(suspensionName)),
 ];
 

@@ -89,9 +89,12 @@ async function planNamespace(
   const labels = ownLabelsOf(namespace);
   const { groups = [], objects = [] } = steps.find((each) => each.isInNamespace) ?? {};
   if (labels.length === 0 && !objects.some((each) => each.namespace === name)) return null;
-  // This matches the step's groups, and not its listed objects, because a replica may have created one since.
+  // This matches the step's groups as well as its listed objects, because a replica may have created one since.
   const isDeleted = ({ apiVersion, plural, metadata }: FoundObject): boolean =>
     (deletesPolicies && groupOf(apiVersion) === apiGroup) ||
+    objects.some(
+      (each) => each.namespace === name && each.plural === plural && each.name === metadata.name,
+    ) ||
     groups.some(
       ({ resource, has }) =>
         resource.plural === plural && groupOf(resource.apiVersion) === groupOf(apiVersion) && has(metadata),

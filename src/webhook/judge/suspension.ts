@@ -2,12 +2,13 @@
  * While lockwarden is suspended, it rejects nothing: in the whole cluster, or in one namespace. This file has the RoleBinding that stores a
  * suspension, and its effect on decisions. Pure.
  */
+import { hash } from 'node:crypto';
 import type { EventContent } from '../../kube-client/event.ts';
 import type { Role, RoleBinding } from '../../kube-client/objects.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { roleBindings } from '../../kube-client/resources.ts';
 import {
-  namespaceSuspendedBy,
+  scopeSuspendedBy,
   suspensionName,
   suspensionNameFor,
   suspensionRbacRule,
@@ -70,14 +71,9 @@ const unreadableUntilLengthMax = 40;
 
 const bindingType = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
 
-/** Where the suspension of a namespace is stored, or else that of the cluster. */
+/** Where `lockwarden suspend` stores the suspension of a namespace, or else that of the cluster. */
 export function suspensionPlace(ownNamespace: string, namespace?: string): ObjectLocation<RoleBinding> {
   return { ...roleBindings, namespace: ownNamespace, name: suspensionNameFor(namespace) };
-}
-
-export function isSuspensionBinding({ metadata }: RoleBinding): boolean {
-  const name = metadata?.name ?? '';
-  return name === suspensionName || namespaceSuspendedBy(name) !== undefined;
 }
 
 /** The Role that a suspension binds. The manifests install it, and it has no effect until it is bound. */
@@ -108,20 +104,51 @@ export function suspensionRoleBinding(
   };
 }
 
-/**
- * Reads a suspension from its RoleBinding. Any RoleBinding with such a name suspends, whatever its annotations are, because it may have been
- * typed in a hurry.
- */
-export function readSuspension({ metadata }: RoleBinding): Suspension {
+/** A suspension, and the RoleBinding that stores it. */
+export interface StoredSuspension {
+  readonly suspension: Suspension;
+  readonly binding: RoleBinding;
+}
+
+/** The suspensions that a RoleBinding in lockwarden's namespace stores. Each of its subjects may be one. */
+export function suspensionsStoredIn(binding: RoleBinding): readonly StoredSuspension[] {
+  const scopes = (binding.subjects ?? []).flatMap((subject) => scopeSuspendedBy(binding, subject) ?? []);
+  return scopes.map((scope) => ({ suspension: { ...scope, ...readTerms(binding) }, binding }));
+}
+
+/** One suspension for each namespace. The key of the whole cluster is `undefined`. */
+export type SuspensionsInForce = ReadonlyMap<string | undefined, StoredSuspension>;
+
+/** Chooses the suspensions that count. If several RoleBindings suspend the same, it is the one that ends last. */
+export function suspensionsInForce(stored: readonly StoredSuspension[]): SuspensionsInForce {
+  const inForce = new Map<string | undefined, StoredSuspension>();
+  for (const each of stored) {
+    const other = inForce.get(each.suspension.namespace);
+    if (other === undefined || outlasts(each, other)) inForce.set(each.suspension.namespace, each);
+  }
+  return inForce;
+}
+
+/** Of two that end together, the name decides, so that all readers choose the same. */
+function outlasts(a: StoredSuspension, b: StoredSuspension): boolean {
+  if (a.suspension.until !== b.suspension.until) return endMsOf(a.suspension) > endMsOf(b.suspension);
+  return (a.binding.metadata?.name ?? '') < (b.binding.metadata?.name ?? '');
+}
+
+/** When a suspension ends, in Unix milliseconds. Infinity if it lasts until somebody resumes. */
+export function endMsOf({ until }: Suspension): number {
+  return until === null ? Infinity : Date.parse(until);
+}
+
+/** Reads who has suspended, why, and until when. No annotation is required, because the RoleBinding may have been typed in a hurry. */
+function readTerms({ metadata }: RoleBinding): Suspension {
   const annotation = (key: string): string => metadata?.annotations?.[key] ?? '';
   // The API server writes `unknown` for a request that names no field manager.
   const manager = metadata?.managedFields?.[0]?.manager ?? 'unknown';
   const somebody = manager === 'unknown' || manager === '' ? 'somebody' : `a user of ${manager}`;
   const untilMs = parseTimestampMs(annotation(keys.until));
   const isUntilUnreadable = untilMs === null && metadata?.annotations?.[keys.until] !== undefined;
-  const namespace = namespaceSuspendedBy(metadata?.name ?? '');
   return {
-    ...(namespace !== undefined && { namespace }),
     by: printable(annotation(keys.by) || somebody, suspensionTextLengthMax),
     reason: printable(annotation(keys.reason) || 'no reason given', suspensionTextLengthMax),
     since: metadata?.creationTimestamp ?? '',
@@ -173,19 +200,20 @@ export function suspendedSettings(settings: Settings): Settings {
 
 /**
  * The Events that announce a suspension, or its end. That of one namespace is announced there too, because a team may not read
- * lockwarden's Events.
+ * lockwarden's Events. All replicas and commands give a change the same `id`, so it is stored once.
  */
 export function suspensionEvents(
-  ownNamespace: string,
-  suspension: Suspension,
+  { suspension, binding }: StoredSuspension,
   change: 'begun' | 'ended',
 ): readonly EventContent[] {
   const { namespace } = suspension;
-  const ofBinding = { ...bindingType, namespace: ownNamespace, name: suspensionNameFor(namespace) };
+  const { name = '', namespace: ownNamespace = '', uid, resourceVersion } = binding.metadata ?? {};
+  const id = hash('sha256', JSON.stringify([uid, resourceVersion, namespace, change])).slice(0, 16);
+  const ofBinding = { ...bindingType, namespace: ownNamespace, name };
   const ofTeam =
     namespace === undefined ? [] : [{ apiVersion: 'v1', kind: 'Namespace', namespace, name: namespace }];
   const content = change === 'begun' ? announcementOf(suspension) : endOf(suspension);
-  return [ofBinding, ...ofTeam].map((regarding) => ({ regarding, ...content }));
+  return [ofBinding, ...ofTeam].map((regarding) => ({ regarding, id, ...content }));
 }
 
 function announcementOf(suspension: Suspension): Omit<EventContent, 'regarding'> {

@@ -3,9 +3,9 @@
  *
  * A suspension is a RoleBinding in lockwarden's namespace. It grants a permission that means nothing else, to a ServiceAccount that does
  * not exist. The CEL of lockwarden's webhooks and admission policies asks the authorizer for that permission, just before they would reject
- * a write. The names of the RoleBinding and the ServiceAccount say whether the suspension is for the cluster, or for one namespace.
+ * a write. The name of the ServiceAccount says whether the suspension is for the cluster, or for one namespace.
  */
-import type { AdmissionPolicy } from '../../kube-client/objects.ts';
+import type { AdmissionPolicy, RoleBinding } from '../../kube-client/objects.ts';
 import { isAdmissionPolicy, type AdmissionObject } from './admission-paths.ts';
 import { apiGroup } from '../../policy/api.ts';
 import { isNamespaceName } from '../../core/names/object-name.ts';
@@ -20,10 +20,39 @@ export function suspensionNameFor(namespace: string | undefined): string {
   return namespace === undefined ? suspensionName : `${namespacePrefix}${namespace}`;
 }
 
-/** The namespace that a RoleBinding of this name suspends, if any. */
-export function namespaceSuspendedBy(bindingName: string): string | undefined {
-  const namespace = bindingName.slice(namespacePrefix.length);
-  return bindingName.startsWith(namespacePrefix) && isNamespaceName(namespace) ? namespace : undefined;
+type Subject = NonNullable<RoleBinding['subjects']>[number];
+
+/** What a suspension is for. Without a namespace, it is for the whole cluster. */
+interface SuspensionScope {
+  readonly namespace?: string;
+}
+
+/**
+ * What one subject of a RoleBinding in lockwarden's namespace suspends, or null if nothing. This is the answer that `isBoundCel` gets from
+ * RBAC, so that replicas and commands agree with the API servers whatever the RoleBinding is called.
+ */
+export function scopeSuspendedBy(binding: RoleBinding, subject: Subject): SuspensionScope | null {
+  const { metadata: { name = '', namespace: ownNamespace = '' } = {}, roleRef } = binding;
+  // Replicas may not read roles, so only these two are known to have the permission.
+  const hasPermission = roleRef?.name === (roleRef?.kind === 'Role' ? suspensionName : 'cluster-admin');
+  const isInReason = [name, roleRef?.name, subject.name].some((each) => each?.includes(suspensionName));
+  if (!hasPermission || !isInReason) return null;
+  if (subject.kind !== 'Group') return scopeOfAccount(accountNameOf(subject, ownNamespace));
+  const groups = ['system:serviceaccounts', `system:serviceaccounts:${ownNamespace}`];
+  return groups.includes(subject.name ?? '') ? {} : null;
+}
+
+/** The name of the ServiceAccount in lockwarden's namespace that a subject stands for. Empty if it stands for another user. */
+function accountNameOf({ kind, name = '', namespace }: Subject, ownNamespace: string): string {
+  if (kind === 'ServiceAccount') return !namespace || namespace === ownNamespace ? name : '';
+  const prefix = `system:serviceaccount:${ownNamespace}:`;
+  return name.startsWith(prefix) ? name.slice(prefix.length) : '';
+}
+
+function scopeOfAccount(name: string): SuspensionScope | null {
+  if (name === suspensionName) return {};
+  const namespace = name.slice(namespacePrefix.length);
+  return name.startsWith(namespacePrefix) && isNamespaceName(namespace) ? { namespace } : null;
 }
 
 export const suspensionRbacRule = {
@@ -33,7 +62,7 @@ export const suspensionRbacRule = {
 } as const;
 
 /**
- * The CEL that asks the authorizer whether a ServiceAccount has the permission. The authorizer's reason must name the RoleBinding, or a
+ * The CEL that asks the authorizer whether a ServiceAccount has the permission. The authorizer's reason must contain `suspensionName`, or a
  * cluster that allows everything to all ServiceAccounts would always count as suspended.
  *
  * LIMIT: each such question costs 350,000 of the 1,000,000 that an expression may cost, so no expression may have three.

@@ -7,9 +7,11 @@ import type { CommonDependencyKeys, PickDependencies } from './context.ts';
  */
 export function createEventRecorder(
   options: PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs', 'replicaName'>,
+  limits: { readonly seriesMax?: number } = {},
 ): EventRecorder {
   return new EventRecorder(options.client, {
     ...options,
+    ...limits,
     instance: options.config.replicaName,
     onDrop: (cause) => options.metrics.eventsDropped.inc({ cause }),
   });

@@ -27,7 +27,7 @@ const planSchema = z.object({
 const flagsSchema = z.object({ enforcement: text, leasesOnly: z.boolean() });
 
 const suspensionSchema = z.object({
-  namespace: text,
+  namespace: text.optional(),
   by: text,
   reason: text,
   since: z.string(),
@@ -65,7 +65,7 @@ const lineSchema = z.object({
     .catch(undefined),
   /** The resource version of the webhook configuration that the replica sees, or null if there is none. Absent if that is not known. */
   webhookVersion: text.nullable().optional().catch(undefined),
-  /** The suspensions of single namespaces, for users who may not list RoleBindings. Absent if there are none, and null if too many. */
+  /** The suspensions, for users who may not list RoleBindings. Absent if there are none, and null if too many. */
   suspensions: z.array(suspensionSchema).nullable().optional().catch(null),
   /** Set if the replica is shutting down, and only answers the requests that still reach it. */
   leaves: z.literal(true).optional().catch(undefined),

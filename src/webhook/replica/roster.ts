@@ -114,7 +114,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     this.wake();
   }
 
-  /** Sets the suspensions of single namespaces that this replica reports, and writes them at once. */
+  /** Sets the suspensions that this replica reports, and writes them at once. */
   reportSuspensions(suspensions: readonly Suspension[]): void {
     this.#suspensions = suspensions;
     this.wake();

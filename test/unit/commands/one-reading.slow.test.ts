@@ -9,7 +9,7 @@ import { renderLockListPage } from '../../../src/extras/live-page/page.ts';
 import { LockHistoryStore } from '../../../src/inspect/locks/lock-store.ts';
 import { LiveLocks, type UiPageContent } from '../../../src/extras/live-page/live-locks.ts';
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import { suspensionPlace } from '../../../src/webhook/judge/suspension.ts';
+import { suspensionPlace, suspensionRoleBinding } from '../../../src/webhook/judge/suspension.ts';
 import { patience } from '../../support/patience.ts';
 import { failure } from '../../support/kube-client/fake-api-server.ts';
 import { lease, orders, t0 } from '../../support/inspect/leases.ts';
@@ -125,7 +125,9 @@ it('all commands tell of a write that has bypassed lockwarden', async () => {
 
 it('neither `locks` nor `explain` promises an early release while lockwarden is suspended', async () => {
   releaseEarly();
-  cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: {} });
+  cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), {
+    ...suspensionRoleBinding(ownNamespace, { by: '', reason: '', until: null }),
+  });
   const ifHolderDies = { action: 'Wait', why: 'lockwarden is suspended' };
   expect(JSON.parse((await commands.locks('json')).text)).toMatchObject({ locks: [{ ifHolderDies }] });
   expect(JSON.parse((await commands.explain('json')).text)).toMatchObject({ ifHolderDies });

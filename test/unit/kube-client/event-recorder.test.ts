@@ -176,6 +176,18 @@ describe('a write', () => {
     expect(dropped).toEqual(['notWritten']);
   });
 
+  test('is kept if the queue was made longer', async () => {
+    const options = { instance: 'a', clock: time, nowMs: () => 0, logger, sleep: time.sleep };
+    recorder = new EventRecorder(server.client, {
+      ...options,
+      seriesMax: 257,
+      onDrop: (why) => void dropped.push(why),
+    });
+    for (let index = 0; index < 258; index += 1) recorder.record(event('n', `lock-${index}`));
+    expect(dropped).toEqual(['noRoom']);
+    await server.next();
+  });
+
   test('is dropped if the queue is full', async () => {
     for (let index = 0; index < 300; index += 1) recorder.record(event('n', `lock-${index}`));
     expect(dropped).toEqual(Array.from({ length: 44 }, () => 'noRoom'));

@@ -1,6 +1,7 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
+import type { EventContent } from '../../../src/kube-client/event.ts';
 import { suspensionRoleBinding } from '../../../src/webhook/judge/suspension.ts';
 import { SuspensionWatch } from '../../../src/webhook/suspension-watch.ts';
 import { t0 } from '../../support/locks.ts';
@@ -12,19 +13,24 @@ import { metricOf, testContext, untilListed } from '../../support/webhook/replic
 
 const otherBinding = { metadata: { name: 'lockwarden', uid: 'other', resourceVersion: '1' } };
 
+function bindingOf(until: string | null, namespace?: string, metadata: object = {}) {
+  const binding = suspensionRoleBinding('own', { namespace, by: 'ann', reason: 'repair', until });
+  return { ...binding, metadata: { ...binding.metadata, uid: 'u', resourceVersion: '100', ...metadata } };
+}
+
 /** The watch of this API server hangs, so only polls show a change. */
-async function start(isForbidden = false) {
+async function start({ isForbidden = false, binding = null as object | null } = {}) {
   const time = new ManualTime();
   const logger = new RecordingLogger();
   const record = vi.fn();
   const onChange = vi.fn();
-  const api = { binding: null as object | null, version: 1, deletions: [] as unknown[] };
+  const api = { binding, version: 1, deletions: [] as unknown[] };
   const answer = (asked: MemoryRequest): void => {
     const items = [otherBinding, ...(api.binding ? [api.binding] : [])];
     if (isForbidden) asked.reply(403, failure(403, 'Forbidden'));
     else if (asked.url.searchParams.has('watch')) asked.stream();
     else if (asked.method === 'DELETE') {
-      api.deletions.push(asked.body);
+      api.deletions.push({ path: asked.url.pathname, ...(asked.body as object) });
       api.binding = null;
       asked.reply(200, {});
     } else asked.reply(200, { metadata: { resourceVersion: String((api.version += 1)) }, items });
@@ -43,9 +49,8 @@ async function start(isForbidden = false) {
     }
   };
   const suspend = (until: string | null, namespace?: string): void => {
-    const binding = suspensionRoleBinding('own', { namespace, by: 'ann', reason: 'repair', until });
     api.version = 100;
-    api.binding = { ...binding, metadata: { ...binding.metadata, uid: 'u', resourceVersion: '100' } };
+    api.binding = bindingOf(until, namespace);
   };
   return { api, context, logger, record, onChange, wait, suspend };
 }
@@ -82,6 +87,40 @@ test('a suspension is deleted when its time has passed, unless somebody has chan
   expect(api.deletions).toMatchObject([{ preconditions: { uid: 'u', resourceVersion: '100' } }]);
 });
 
+test('a RoleBinding suspends its subjects whatever its name is, and is deleted once when its time has passed', async () => {
+  const binding = bindingOf(new Date(t0 + 3_000).toISOString(), 'shop', { name: 'incident' });
+  const subjects = [...binding.subjects!, ...bindingOf(null, 'bank').subjects!];
+  const { api, context, wait } = await start({ binding: { ...binding, subjects } });
+  expect([...context.controls.suspendedNamespaces.keys()]).toEqual(['shop', 'bank']);
+  await wait(6);
+  expect(api.deletions).toMatchObject([{ path: expect.stringMatching(/\/incident$/) as string }]);
+  expect(context.controls.suspendedNamespaces.size).toBe(0);
+});
+
+test('a starting replica records Events only for a recent suspension, under the names that any replica gives them', async () => {
+  const idsAtStart = async (ageMs: number) => {
+    const creationTimestamp = new Date(t0 - ageMs).toISOString();
+    const { context, record } = await start({ binding: bindingOf(null, 'shop', { creationTimestamp }) });
+    expect(context.controls.suspendedNamespaces.has('shop')).toBe(true);
+    return record.mock.calls.map(([event]) => (event as EventContent).id);
+  };
+  expect(await idsAtStart(3_600_000)).toEqual([]);
+  const ids = await idsAtStart(60_000);
+  expect(ids).toEqual([expect.any(String), expect.any(String)]);
+  expect(await idsAtStart(120_000)).toEqual(ids);
+});
+
+test('new terms replace the series of a suspension, and get an Event of their own', async () => {
+  const { api, context, record, wait, suspend } = await start();
+  suspend(null);
+  await wait(2);
+  api.binding = bindingOf('2099-01-01T00:00:00Z', undefined, { resourceVersion: '101' });
+  await wait(2);
+  const metrics = await context.metrics.registry.metrics();
+  expect(metrics.match(/until="[^"]*"/g)).toEqual(['until="2099-01-01T00:00:00Z"']);
+  expect(new Set(record.mock.calls.map(([event]) => (event as EventContent).id)).size).toBe(2);
+});
+
 test('while probes show no suspension, the RoleBinding is read only once a minute', async () => {
   const { api, context, wait, suspend } = await start();
   suspend(null);
@@ -95,7 +134,7 @@ test('while probes show no suspension, the RoleBinding is read only once a minut
 });
 
 test('a replica that may not read the RoleBinding still finishes its initial sync', async () => {
-  const { context, wait } = await start(true);
+  const { context, wait } = await start({ isForbidden: true });
   const synced = vi.fn();
   void untilListed(context).then(synced);
   await wait(1);

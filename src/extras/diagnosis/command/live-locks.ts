@@ -3,12 +3,11 @@
  * permissions that decide whether lockwarden may release it early.
  */
 import type { KubeClient } from '../../../kube-client/client.ts';
-import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { podProcessesOf } from '../../../kube-client/pod-reports.ts';
 import { roleBindings } from '../../../kube-client/resources.ts';
 import { parseLockRef, type LockRef, type LockState } from '../../../core/lock.ts';
 import { readReleaseStop } from '../../failover/stop.ts';
-import { suspensionPlace } from '../../../webhook/judge/suspension.ts';
+import { readStoredSuspensions } from '../../../inspect/cluster/reading/suspensions.ts';
 import { failoverClusterRoleName } from '../../diagnosis/remedies/early-release.ts';
 import type { CurrentLockInCluster, ReleaseSetup } from '../../diagnosis/remedies/inputs.ts';
 import { readIfPermitted } from '../../../inspect/cluster/reading/installation.ts';
@@ -16,7 +15,7 @@ import { loadPolicies } from '../../../inspect/cluster/reading/policies.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 import { forEachConcurrently } from './for-each.ts';
 import { isReleaseDenied } from '../../../inspect/cluster/snapshot/loaded-policies.ts';
-import { nullOnKubeError } from '../../../kube-client/errors.ts';
+import { nullOnErrorKind, nullOnKubeError } from '../../../kube-client/errors.ts';
 import type { LockLoss } from '../../../symptoms/loss.ts';
 import { dualLockKindOf } from '../../../core/locks/dual-lock.ts';
 
@@ -67,23 +66,20 @@ async function readSetup(
   ownNamespace: string,
   namespace: string,
 ): Promise<ReleaseSetup | null> {
-  const exists = async (place: ObjectLocation<unknown>): Promise<boolean> =>
-    (await readIfPermitted(client, place)).kind === 'found';
-  const [policies, isClusterSuspended, isNamespaceSuspended, hasRoleBinding] = await Promise.all([
+  const [policies, stored, failoverBinding] = await Promise.all([
     loadPolicies({ client, namespace, ownNamespace }, { isOfOneNamespace: true }),
-    exists(suspensionPlace(ownNamespace)),
-    exists(suspensionPlace(ownNamespace, namespace)),
-    exists({ ...roleBindings, namespace, name: failoverClusterRoleName }),
+    readStoredSuspensions(client, ownNamespace, namespace).catch(nullOnErrorKind('forbidden')),
+    readIfPermitted(client, { ...roleBindings, namespace, name: failoverClusterRoleName }),
   ]);
   if (policies.errors.length > 0) return null;
-  const obstacle =
-    isClusterSuspended || isNamespaceSuspended
-      ? 'lockwarden is suspended'
-      : await nullOnKubeError(readReleaseStop(client, ownNamespace, namespace));
+  const isSuspended = stored?.some(({ suspension }) => (suspension.namespace ?? namespace) === namespace);
+  const obstacle = isSuspended
+    ? 'lockwarden is suspended'
+    : await nullOnKubeError(readReleaseStop(client, ownNamespace, namespace));
   return {
     policies: policies.store,
     obstacle,
     lacksPermission: isReleaseDenied(policies, namespace),
-    hasRoleBinding,
+    hasRoleBinding: failoverBinding.kind === 'found',
   };
 }

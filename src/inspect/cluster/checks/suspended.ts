@@ -5,12 +5,15 @@ import {
   whatIsSuspended,
   type Suspension,
 } from '../../../webhook/judge/suspension.ts';
-import { countWithNoun } from '../../../text/print/words.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { formatTimeSpan } from '../../../core/time/span.ts';
+import { countWithNoun, joinWords } from '../../../text/print/words.ts';
 import { formatStep } from '../../../text/print/advice.ts';
 import { limiting, type Found } from './answer.ts';
 import { partlyAtBest, type LockSurvey } from './survey.ts';
 import { nameClosedNamespaces, nameNamespacesClosedBy } from './closed-locks.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
+import type { ReservedLock } from '../snapshot/own-objects.ts';
 import { foundOrNull } from '../snapshot/object-read.ts';
 
 /**
@@ -27,7 +30,7 @@ export function suspended(snapshot: ClusterSnapshot, findOutage: () => Found): F
     why: describeSuspensionAt(own.suspension, objects.nowMs),
     remedy:
       blocks === null || outage === null
-        ? howToEnd(own.suspension)
+        ? howToEnd(snapshot, own.suspension)
         : `Repair lockwarden first, and resume it afterwards: ${blocks}. ${outage.remedy}`,
     fails: 'always',
   };
@@ -39,8 +42,31 @@ export function describeSuspensionAt(suspension: Suspension, nowMs: number): str
   return `${describeSuspension(suspension)}${isOverdue ? '; its time is over, but no replica has ended it' : ''}`;
 }
 
-function howToEnd(suspension: Suspension): string {
-  return `To end the suspension: ${formatStep(resumeStep(suspension))}`;
+/** The step that ends a suspension, after a warning about the locks that would then get no new leader for a while. */
+function howToEnd(
+  { objects }: ClusterSnapshot,
+  suspension: Suspension,
+  lead = 'To end the suspension',
+): string {
+  const { namespace } = suspension;
+  const reserved = (objects.reservedLocks ?? []).filter(
+    ({ lock }) => namespace === undefined || lock.namespace === namespace,
+  );
+  const warning = reserved.length === 0 ? '' : `${describeReservedLocks(reserved)} `;
+  return `${warning}${lead}: ${formatStep(resumeStep(suspension))}`;
+}
+
+/** LIMIT: the warning should stay one short paragraph. */
+const namedLocksMax = 3;
+
+/** Says which locks get no new leader without the suspension, for how long, and why that is right. */
+export function describeReservedLocks(reserved: readonly ReservedLock[]): string {
+  const names = reserved.slice(0, namedLocksMax).map(({ lock }) => describeLock(lock));
+  const more = reserved.length - names.length;
+  const locks = joinWords(more === 0 ? names : [...names, countWithNoun(more, 'other lock')]);
+  const longest = formatTimeSpan(Math.max(...reserved.map(({ leftMs }) => leftMs)));
+  const it = reserved.length === 1 ? 'it' : 'them';
+  return `Without the suspension, ${locks} may get no new leader for up to ${longest}: somebody other than the holder deleted or released ${it}, and the holder may still be working. Waiting is safe (see docs/emergency.md#end-a-suspension).`;
 }
 
 /** The suspensions of single namespaces that a report is about, by name: all, or only a team's own. */
@@ -60,7 +86,7 @@ export function teamSuspended(snapshot: ClusterSnapshot): Found {
   return {
     ...limiting('no', `the namespace ${snapshot.team.namespace} is ${details}`),
     remedy: isSafe
-      ? howToEnd(suspension)
+      ? howToEnd(snapshot, suspension)
       : `Repair lockwarden before you end the suspension. To see how: ${formatStep(['lockwarden', 'status'])}`,
     fails: 'always',
   };
@@ -76,7 +102,11 @@ export function namespacesSuspended(snapshot: ClusterSnapshot, survey: LockSurve
       : `${countWithNoun(others.length + 1, 'namespace')} are`;
   return {
     ...limiting(partlyAtBest(survey), `${which} suspended, so thefts pass there`),
-    remedy: `To end the suspension of ${first.namespace ?? ''}, when its reason no longer holds: ${formatStep(resumeStep(first))}`,
+    remedy: howToEnd(
+      snapshot,
+      first,
+      `To end the suspension of ${first.namespace ?? ''}, when its reason no longer holds`,
+    ),
     fails: 'enforcing',
   };
 }

@@ -25,7 +25,6 @@ import {
   lockoutsConfigMapName,
   standInPolicyNames,
 } from '../../../webhook/replica/names.ts';
-import { suspensionPlace } from '../../../webhook/judge/suspension.ts';
 import { noOpStandInObjects } from '../../../features/stand-in/policies.ts';
 import { CanaryLeaseClient } from '../../../webhook/canary/canary-lease.ts';
 import { isBlockedByOthers } from '../../../webhook/replica/own-objects.ts';
@@ -38,7 +37,7 @@ import {
 import { failuresInWarnings } from '../../../webhook/replica/stored-failures.ts';
 import { heartbeatLocation, readIfPermitted, deploymentPlace } from './installation.ts';
 import { ownBindingLocation, findInstallationConflict, findRemains } from './own-namespace.ts';
-import { readNamespaceSuspensions } from './suspensions.ts';
+import { readClusterSuspension, readNamespaceSuspensions } from './suspensions.ts';
 import { listReplicaPods } from './read.ts';
 import { readWebhookConfiguration } from './read-webhook.ts';
 import type { ClusterReader } from './cluster-reader.ts';
@@ -121,7 +120,9 @@ function switchReads(reading: ClusterReader): { [Key in keyof Switches]: Promise
     configuration: reading
       .settle('whether lockwarden is registered is not known', readWebhookConfiguration(client, namespace))
       .then(toObjectRead),
-    suspension: reading.object('whether lockwarden is suspended is not known', suspensionPlace(namespace)),
+    suspension: reading
+      .settle('whether lockwarden is suspended is not known', readClusterSuspension(reading))
+      .then(toObjectRead),
     namespaceSuspensions: reading
       .settle('which namespaces are suspended is not known', readNamespaceSuspensions(reading))
       .then(toObjectRead),

@@ -1,4 +1,5 @@
 /** lockwarden's own objects as a command has read them, with the results of its dry runs. */
+import type { LockRef } from '../../../core/lock.ts';
 import type { Suspension } from '../../../webhook/judge/suspension.ts';
 import type { ApiServerReport } from '../../../webhook/heartbeat/server-report.ts';
 import type { Owner } from '../../../kube-client/owner.ts';
@@ -7,7 +8,6 @@ import type {
   Deployment,
   Lease,
   Namespace,
-  RoleBinding,
   WebhookConfiguration,
 } from '../../../kube-client/objects.ts';
 import type { AdmissionObject } from '../../../webhook/registration/admission-paths.ts';
@@ -61,6 +61,13 @@ export interface LeftOverEntry {
 /** What keeps a restart of the pods from being the next step if their tokens are rejected. */
 export type TokenRepair = 'AccountMissing' | 'PodsLeaving' | 'NoDeployment';
 
+/** A lock that somebody other than its holder has deleted or released, and whose lease may still be live. */
+export interface ReservedLock {
+  readonly lock: LockRef;
+  /** How long the lease can still last. */
+  readonly leftMs: number;
+}
+
 export interface HealthObjects {
   /** The namespace in which the command expects lockwarden to be installed. */
   readonly namespace: string;
@@ -69,9 +76,11 @@ export interface HealthObjects {
   readonly namespaceObject: ObjectRead<Namespace>;
   readonly configuration: ObjectRead<WebhookConfiguration>;
   /** The suspension of the whole cluster. */
-  readonly suspension: ObjectRead<RoleBinding>;
+  readonly suspension: ObjectRead<Suspension>;
   /** The suspensions of single namespaces. */
   readonly namespaceSuspensions: ObjectRead<readonly Suspension[]>;
+  /** The locks that stay reserved when a suspension ends. Only `status` reads them, and only during one. */
+  readonly reservedLocks?: readonly ReservedLock[];
   readonly standIn: readonly ObjectRead<AdmissionObject>[];
   /** The ConfigMap in which replicas report their status. */
   readonly roster: ObjectRead<ConfigMap>;

@@ -8,7 +8,7 @@ import { runPreflightCommand } from '../../../../src/extras/preflight/preflight/
 import { runReleaseCommand } from '../../../../src/commands/release/release.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
-import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
+import { suspensionPlace, suspensionRoleBinding } from '../../../../src/webhook/judge/suspension.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
@@ -74,7 +74,10 @@ const states: Readonly<Record<string, () => unknown>> = {
       metadata: { ...metadataOf(ownNamespace), labels: { [enforcementLabel]: 'Audit' } },
     }),
   enforcing: () => undefined,
-  suspended: () => cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: {} }),
+  suspended: () =>
+    cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), {
+      ...suspensionRoleBinding(ownNamespace, { by: '', reason: '', until: null }),
+    }),
   down: () => {
     cluster.objects.set(objectPath(deploymentPlace(ownNamespace)), { spec: { replicas: 2 } });
     cluster.objects.set(heartbeat, proof(60));

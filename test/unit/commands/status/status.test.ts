@@ -1,6 +1,6 @@
 /** `lockwarden status` as it is called, against an API server that answers what each test says. */
 import { describe, expect, it } from 'vitest';
-import { objectPath } from '../../../../src/kube-client/paths.ts';
+import { collectionPath, objectPath } from '../../../../src/kube-client/paths.ts';
 import { textAt } from '../../../../src/general/json.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { ownBindingLocation } from '../../../../src/inspect/cluster/reading/own-namespace.ts';
@@ -461,7 +461,8 @@ describe('lockwarden status', () => {
   });
 
   it('counts no states for somebody who may not read the suspension', async () => {
-    cluster.forbidden.add(objectPath(suspensionPlace('lockwarden-system')));
+    const place = suspensionPlace('lockwarden-system');
+    cluster.forbidden.add(objectPath(place)).add(collectionPath(place));
     cluster.leases('team', { orders: {} });
     expect((await run()).text).toMatch(
       /^Protection is not known: .*^Locks +\d+, whose protection is not known$/ms,

@@ -6,10 +6,17 @@ import { runResumeCommand } from '../../../../src/commands/suspend/resume.ts';
 import { runSuspendCommand } from '../../../../src/commands/suspend/suspend.ts';
 import { webhookOptionsFor } from '../../../../src/inspect/admission/webhooks.ts';
 import type { Webhook } from '../../../../src/kube-client/objects.ts';
-import { objectPath } from '../../../../src/kube-client/paths.ts';
+import { collectionPath, objectPath } from '../../../../src/kube-client/paths.ts';
+import { messageOf } from '../../../../src/runtime/errors.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { suspensionPlace, suspensionRoleBinding } from '../../../../src/webhook/judge/suspension.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { encodeFactLine } from '../../../../src/webhook/facts/fact-entry.ts';
+import { shardNameOf } from '../../../../src/webhook/facts/fact-shard.ts';
+import type { Attribution } from '../../../../src/core/decision.ts';
+import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
+import { serverMs } from '../../../../src/core/time/time.ts';
+import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 import { clusterPerTest, type Cluster } from '../../../support/inspect/cluster.ts';
 import {
@@ -19,7 +26,7 @@ import {
   ownNamespace as namespace,
   proof,
 } from '../../../support/inspect/installed.ts';
-import { t0 } from '../../../support/inspect/leases.ts';
+import { orders, t0 } from '../../../support/inspect/leases.ts';
 import { ManualTime } from '../../../support/kube-client/manual-time.ts';
 import { testIo } from '../../../support/commands/io.ts';
 import { deploymentPlace } from '../../../../src/inspect/cluster/reading/installation.ts';
@@ -38,6 +45,7 @@ const { kubeconfig } = clusterPerTest((started) => {
   cluster.onWrite = (asked) => {
     if (asked.method === 'DELETE') cluster.objects.delete(suspension);
     asked.reply(200, {
+      ...(asked.body as object),
       status: { allowed: true, reason: 'lockwarden-suspended', userInfo: { username: 'sam' } },
     });
   };
@@ -150,6 +158,86 @@ it('`resume` does not wait for a proof that the user may not read', async () => 
   expect([exitCode, waitedMs]).toEqual([1, 0]);
   expect(text).toMatch(/^The suspension has ended\.\nProtection is not known: you may not read/);
 });
+
+it('a user who may not list RoleBindings learns from the replicas that one of another name suspends the cluster', async () => {
+  cluster.objects.delete(suspension);
+  cluster.forbidden.add(collectionPath(suspensionPlace(namespace)));
+  const suspensions = [{ by: 'sam', reason: 'INC-41', since: '', until: null }];
+  cluster.objects.set(`/api/v1/namespaces/${namespace}/configmaps/lockwarden-replicas`, {
+    data: { a: JSON.stringify({ saidAtMs: t0, suspensions }) },
+  });
+  expect((await status()).text).toMatch(/^Not protected: lockwarden is suspended/);
+});
+
+const webhookIsDown = 'failed calling webhook "validate.kyverno.svc-fail": connection refused';
+
+function rejectRbacWrites(code: number, message: string): void {
+  const answer = cluster.onWrite;
+  cluster.onWrite = (asked) =>
+    asked.url.pathname.includes('/rbac.') ? asked.reply(code, failure(code, '', message)) : answer(asked);
+}
+
+it.each([
+  [500, webhookIsDown, /^nothing was suspended, because another webhook/],
+  [
+    400,
+    'admission webhook "validate.kyverno.svc" denied the request: no',
+    /^nothing was suspended, because another webhook/,
+  ],
+  [
+    422,
+    "ValidatingAdmissionPolicy 'p' with binding 'b' denied request: no",
+    /^nothing was suspended, because another webhook/,
+  ],
+  [403, 'exceeded quota: objects', /^nothing was suspended: /],
+  [504, 'request did not complete', /^it is not known whether the suspension was stored/],
+])('`suspend` names a way out if its RoleBinding gets the answer %i %s', async (code, message, outcome) => {
+  cluster.objects.delete(suspension);
+  rejectRbacWrites(code, message);
+  const said = await suspend().then(() => '', messageOf);
+  expect(said).toMatch(outcome);
+  expect(said).toContain(message);
+  expect(said).toContain('docs/emergency.md#delete-the-webhook-configuration');
+});
+
+it('both commands say that a suspension stays if another webhook blocks its RoleBinding', async () => {
+  rejectRbacWrites(500, webhookIsDown);
+  await expect(suspend()).rejects.toThrow('the earlier suspension stays as it is, because another webhook');
+  await expect(resume()).rejects.toThrow('nothing was resumed, because another webhook');
+});
+
+it.each<[Attribution, number, boolean]>([
+  ['other', 600_000, true],
+  ['presumed', 600_000, true],
+  ['other', -1_000, false],
+  ['holder', 600_000, false],
+  ['system', 600_000, false],
+])(
+  'a lock that was deleted by %s, with %i ms left, is named before and after `resume`: %s',
+  async (attribution, leftMs, isNamed) => {
+    const lease = {
+      holder: 'a',
+      leaseDurationMs: 900_000,
+      renewTime: { raw: formatMicroTime(t0), at: serverMs(t0) },
+      stampedAt: null,
+    };
+    const deleted = {
+      ...lease,
+      uid: 'u',
+      version: 1,
+      attribution,
+      holderPod: null,
+      expiredBy: serverMs(t0 + leftMs),
+    };
+    cluster.objects.set(`/api/v1/namespaces/${namespace}/configmaps/${shardNameOf(orders)}`, {
+      metadata: metadataOf(shardNameOf(orders)),
+      data: { facts: `${encodeFactLine(orders, { holderPodFacts: [], deleted })}\n` },
+    });
+    const warning = 'lease/team/orders may get no new leader for up to 10m';
+    expect((await status()).text.includes(warning)).toBe(isNamed);
+    expect((await resume()).text.includes(warning)).toBe(isNamed);
+  },
+);
 
 it('`status` says that the end of a suspension is no time', async () => {
   cluster.objects.set(suspension, {

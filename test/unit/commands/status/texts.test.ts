@@ -171,6 +171,7 @@ const states: Readonly<Record<string, () => void>> = {
     const lists = [
       ownWebhookConfigurationApiPath,
       secret,
+      collectionPath(suspension),
       objectPath(suspension),
       `${own}/configmaps`,
       `${own}/configmaps/${replicasConfigMapName}`,

@@ -61,6 +61,7 @@ describe('an installation with every component', () => {
       deployment,
       `RoleBinding/${home}/lockwarden-suspended`,
       `RoleBinding/${home}/lockwarden-suspended.team`,
+      `RoleBinding/${home}/incident`,
       `Namespace/${home}`,
       'ValidatingAdmissionPolicy/lockwarden-fence-team.orders',
       ...crds.slice(0, 1),

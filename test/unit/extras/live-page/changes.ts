@@ -28,9 +28,9 @@ export const suspendedByAlex = 'suspended by alex since 2026-03-01T11:00:00Z, un
 export function suspendNamespace({ objects }: Cluster, namespace?: string): Undo {
   const path = objectPath(suspensionPlace(ownNamespace, namespace));
   const asked = { namespace, by: 'alex', reason: '<b>drill</b>', until: '2026-03-01T13:00:00Z' };
-  const { metadata } = suspensionRoleBinding(ownNamespace, asked);
+  const { metadata, ...binding } = suspensionRoleBinding(ownNamespace, asked);
   const stored = { ...metadataOf('suspension'), ...metadata, creationTimestamp: '2026-03-01T11:00:00Z' };
-  objects.set(path, { metadata: stored });
+  objects.set(path, { ...binding, metadata: stored });
   return () => objects.delete(path);
 }
 

@@ -15,7 +15,7 @@ import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { newLoss } from '../../../../src/extras/diagnosis/evidence/evidence.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
 import { parseLoggedHolderChange } from '../../../../src/inspect/logs/entry.ts';
-import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
+import { suspensionPlace, suspensionRoleBinding } from '../../../../src/webhook/judge/suspension.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { resultOf } from '../../../support/commands/io.ts';
 import { tempFile } from '../../../support/commands/review.ts';
@@ -164,7 +164,9 @@ describe('the content', () => {
     hang((path) => path === heartbeat);
     pass(8_000);
     await expect.poll(async () => claimsIn(await quiet.content(100)), patience).toEqual(allClaims);
-    cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: metadataOf('suspended') });
+    cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), {
+      ...suspensionRoleBinding(ownNamespace, { by: '', reason: '', until: null }),
+    });
     expect(claimsIn(await suspended.content())).toEqual([]);
     cluster.objects.delete(objectPath(suspensionPlace(ownNamespace)));
     pass(2_000);

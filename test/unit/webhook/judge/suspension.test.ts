@@ -4,15 +4,30 @@ import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { lockoutOf, lockoutExpiryMs, readLockouts } from '../../../../src/features/lockouts/lockout.ts';
 import {
   describeSuspension,
-  readSuspension,
   suspendedSettings,
   suspensionRoleBinding,
+  suspensionsInForce,
+  suspensionsStoredIn,
 } from '../../../../src/webhook/judge/suspension.ts';
+import type { RoleBinding } from '../../../../src/kube-client/objects.ts';
 import { at, create, facts, heldByA, record, stored, t0, update } from '../../../support/locks.ts';
 
 const byB = stored(record({ holder: 'b' }), t0, 'b');
+const readSuspension = (binding: RoleBinding) => suspensionsStoredIn(binding)[0]!.suspension;
+const typed = suspensionRoleBinding('own', { by: '', reason: '', until: null });
 
 describe('a suspension', () => {
+  it('that several RoleBindings store has the terms of the one that ends last, in any order', () => {
+    const ends = { a: '2030-01-01T00:00:00Z', b: null, c: '2031-01-01T00:00:00Z', d: null };
+    const all = Object.entries(ends).flatMap(([name, until]) => {
+      const binding = suspensionRoleBinding('own', { by: name, reason: 'INC-42', until });
+      return suspensionsStoredIn({ ...binding, metadata: { ...binding.metadata, name } });
+    });
+    const chosen = (some: typeof all) => suspensionsInForce(some).get(undefined)?.suspension.by;
+    const timed = all.filter(({ suspension }) => suspension.until !== null);
+    expect([all, all.toReversed(), timed, timed.toReversed()].map(chosen)).toEqual(['b', 'b', 'c', 'c']);
+  });
+
   it('is read back as it was written', () => {
     const terms = { by: 'alex', reason: 'INC-42', until: '2030-01-02T03:04:05Z' };
     expect(readSuspension(suspensionRoleBinding('own', terms))).toMatchObject(terms);
@@ -20,10 +35,11 @@ describe('a suspension', () => {
 
   it('holds without annotations, and with an end that is no time', () => {
     const metadata = {
+      namespace: 'own',
       managedFields: [{ manager: 'kubectl-create' }],
       annotations: { 'lockwarden.dev/until': 'tomorrow' },
     };
-    expect(readSuspension({ metadata })).toMatchObject({
+    expect(readSuspension({ ...typed, metadata })).toMatchObject({
       by: 'a user of kubectl-create',
       reason: 'no reason given',
       until: null,

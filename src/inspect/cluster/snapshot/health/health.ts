@@ -21,7 +21,7 @@ import {
   type ReplicaTaskFailure,
 } from '../../../../webhook/replica/tasks.ts';
 import type { InstallationState } from '../../../../features/protection/protection.ts';
-import { byNamespace, readSuspension, type Suspension } from '../../../../webhook/judge/suspension.ts';
+import { byNamespace, type Suspension } from '../../../../webhook/judge/suspension.ts';
 import { readAwakeUntilMs, hasIntermittentCalls } from '../../../../webhook/heartbeat/failed-calls.ts';
 import { readFrozenViews, skipsFrozenViews } from '../../../../webhook/heartbeat/frozen-view.ts';
 import {
@@ -146,7 +146,7 @@ export function healthOf(objects: HealthObjects, policies: LoadedPolicies): Lock
   const failures = failuresOf(objects, isCalled);
   const renewal = proofOf(facts.heartbeat, nowMs);
   const obstacle = isCalled ? null : obstacleOf(objects, webhook, failures, renewal);
-  const suspension = facts.isSuspended ? readSuspension(foundOrNull(objects.suspension) ?? {}) : null;
+  const suspension = facts.isSuspended ? foundOrNull(objects.suspension) : null;
   // Under RBAC, the webhook that fails closed selects nothing once the namespace is gone.
   const isNamespaceGone = objects.namespaceObject.kind === 'missing' && obstacle?.kind === 'NotInstalled';
   const leftOver = isNamespaceGone ? { theftWebhookFor: () => null } : {};

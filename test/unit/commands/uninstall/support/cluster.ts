@@ -65,6 +65,8 @@ export class FakeCluster {
     });
     for (const name of ['lockwarden-suspended', 'lockwarden-suspended.team'])
       add('RoleBinding', name, {}, 'rbac.authorization.k8s.io/v1');
+    const roleRef = { kind: 'Role', name: 'lockwarden-suspended' };
+    this.add('rbac.authorization.k8s.io/v1', 'RoleBinding', { namespace, name: 'incident' }, { roleRef });
     this.addWorkload(namespace, 'lockwarden');
     this.addFence('lockwarden-fence-team.orders', { 'lockwarden.dev/kept-by': 'lockwarden' });
     return this;

@@ -11,7 +11,7 @@ import {
   type DiagnosisReport,
 } from '../../../../../src/extras/diagnosis/command/report.ts';
 import { fenceObjects } from '../../../../../src/extras/fences/objects.ts';
-import { suspensionPlace } from '../../../../../src/webhook/judge/suspension.ts';
+import { suspensionPlace, suspensionRoleBinding } from '../../../../../src/webhook/judge/suspension.ts';
 import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
 import { objectAt, type JsonObject } from '../../../../../src/general/json.ts';
 import { fence } from '../../../../support/extras/fences/fence.ts';
@@ -140,7 +140,9 @@ it('checks the early release against the lock, the policies and the suspension o
   const spec = { deadHolder: { action: 'Release' } };
   cluster.lists.set(policies, [{ metadata: { namespace: 'team', name: 'p', resourceVersion: '1' }, spec }]);
   expect(await remedy()).toContain('covers this lock already');
-  cluster.objects.set(objectPath(suspensionPlace('lockwarden-system')), {});
+  cluster.objects.set(objectPath(suspensionPlace('lockwarden-system')), {
+    ...suspensionRoleBinding('lockwarden-system', { by: '', reason: '', until: null }),
+  });
   expect(await remedy()).toContain('not released early: lockwarden is suspended');
   cluster.forbidden.add(policies);
   expect(await remedy()).toContain('because the policies were not read');

@@ -6,7 +6,6 @@ import { loadKubeconfig } from '../../../../../src/kube-client/login/kubeconfig.
 import { coverageOfCluster } from '../../../../../src/inspect/logs/coverage.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { timerSleep } from '../../../../../src/runtime/ports.ts';
-import { readSuspension } from '../../../../../src/webhook/judge/suspension.ts';
 import { SummaryWriter } from '../../../../../src/features/summary/replica/writer.ts';
 import {
   parseSummary,
@@ -117,7 +116,7 @@ test('a damaged summary is replaced, and other keys stay', async () => {
 
 test('a suspension is saved, and names its part of a gap', async () => {
   const controls = {
-    suspension: readSuspension({}),
+    suspension: { by: 'ann', reason: 'INC-42', since: '', until: null },
     suspendedNamespaces: new Map(),
     isTurnedOff: false,
     seenNotSuspendedAt: -Infinity,

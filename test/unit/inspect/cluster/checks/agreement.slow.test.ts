@@ -167,7 +167,9 @@ function objectsOf(cluster: Cluster): Partial<HealthObjects> {
       heartbeatAgeS === null
         ? missing
         : found(withServerReport(proof(heartbeatAgeS), { ...servers, by: 'a', atMs: t0 })),
-    suspension: cluster.isSuspended ? found({ metadata: {} }) : missing,
+    suspension: cluster.isSuspended
+      ? { kind: 'found', object: { by: 'ann', reason: 'INC-42', since: '', until: null } }
+      : missing,
     namespaceSuspensions: { kind: 'found', object: suspensionsOf(cluster) },
     standIn: standIn.map((each) => (cluster.hasStandIn ? found(each) : missing)),
     roster: found({ data: { a: JSON.stringify({ saidAtMs: t0, failures }) } }),
