@@ -1,7 +1,7 @@
 /** Puts the stored suspensions into force in a replica, and reports when one begins or ends. */
 import { isDeepStrictEqual } from 'node:util';
 import { isKubeError } from '../kube-client/errors.ts';
-import type { Loop } from '../runtime/loop.ts';
+import { Loop } from '../runtime/loop.ts';
 import {
   byNamespace,
   suspensionEvents,
@@ -17,6 +17,8 @@ import { createSuspensionPoll } from './suspension-poll.ts';
 
 /** LIMIT: API servers keep an Event for an hour by default. Until then, its fixed name keeps it from being stored again. */
 const eventLifeMs = 3_600_000;
+/** LIMIT: a change makes all tasks of the leader run again, so many changes in a row are passed on together. */
+const passOnGapMs = 500;
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'controls' | 'metrics' | 'nowMs' | 'readiness' | 'sync',
@@ -31,11 +33,12 @@ export class SuspensionWatch {
   readonly #options: Options;
   readonly #bindings: SuspensionBindings;
   readonly #poll: Loop;
+  readonly #passOn: Loop;
   /** Null until the RoleBindings have been read. */
   #inForce: SuspensionsInForce | null = null;
 
   constructor(options: Options) {
-    const { controls, metrics, sync } = options;
+    const { controls, logger, metrics, sleep, sync } = options;
     this.#options = options;
     this.#bindings = new SuspensionBindings({
       ...options,
@@ -49,6 +52,11 @@ export class SuspensionWatch {
       },
     });
     this.#poll = createSuspensionPoll(options, this.#bindings);
+    this.#passOn = new Loop({
+      check: (signal) => this.#passOnChanges(signal),
+      onError: (error) => logger.error({ err: error }, 'suspension not reported'),
+      sleep,
+    });
     sync.addRequired('Suspension');
     metrics.protection.suspended.follow(() => Number(controls.suspension !== null));
   }
@@ -59,11 +67,11 @@ export class SuspensionWatch {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#bindings.stop(), this.#poll.stop()]);
+    await Promise.all([this.#bindings.stop(), this.#poll.stop(), this.#passOn.stop()]);
   }
 
   #update(): void {
-    const { controls, roster, onChange } = this.#options;
+    const { controls } = this.#options;
     const before = this.#inForce;
     const after = suspensionsInForce(this.#bindings.all);
     this.#inForce = after;
@@ -73,13 +81,21 @@ export class SuspensionWatch {
     );
     if (ended.length + begun.length === 0) return;
 
-    const suspensions = [...after.values()].map(({ suspension }) => suspension);
     controls.suspension = after.get(undefined)?.suspension ?? null;
-    controls.suspendedNamespaces = byNamespace(suspensions);
+    controls.suspendedNamespaces = byNamespace([...after.values()].map(({ suspension }) => suspension));
     for (const each of ended) this.#reportEnd(each);
     for (const each of begun) this.#reportBeginning(each, before);
-    roster.reportSuspensions(suspensions);
+    this.#passOn.wake();
+    this.#passOn.start();
+  }
+
+  /** Tells the roster and the other tasks of the changes. The checks of writes do not wait for this. */
+  async #passOnChanges(signal: AbortSignal): Promise<number> {
+    const { onChange, roster, sleep } = this.#options;
+    roster.reportSuspensions([...(this.#inForce?.values() ?? [])].map(({ suspension }) => suspension));
     onChange();
+    await sleep(passOnGapMs, signal);
+    return Infinity;
   }
 
   #reportBeginning(stored: StoredSuspension, before: SuspensionsInForce | null): void {

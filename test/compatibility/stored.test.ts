@@ -390,7 +390,7 @@ describe.each(releases)('format $format, as $name has stored it', ({ name: relea
 
   it('the suspension of one namespace', () => {
     const binding = object('RoleBinding-of-namespace');
-    const suspension = readSuspension(binding);
+    const { suspension } = suspensionsStoredIn(binding)[0]!;
     expect(suspension).toMatchObject({ namespace: team, by: 'sandbox-admin', reason: 'INC-41' });
     expect(binding).toMatchObject(suspensionRoleBinding('lockwarden-system', suspension));
   });

@@ -25,10 +25,11 @@ async function start({ isForbidden = false, binding = null as object | null } = 
   const record = vi.fn();
   const onChange = vi.fn();
   const api = { binding, version: 1, deletions: [] as unknown[] };
+  const watches: ReturnType<MemoryRequest['stream']>[] = [];
   const answer = (asked: MemoryRequest): void => {
     const items = [otherBinding, ...(api.binding ? [api.binding] : [])];
     if (isForbidden) asked.reply(403, failure(403, 'Forbidden'));
-    else if (asked.url.searchParams.has('watch')) asked.stream();
+    else if (asked.url.searchParams.has('watch')) watches.push(asked.stream());
     else if (asked.method === 'DELETE') {
       api.deletions.push({ path: asked.url.pathname, ...(asked.body as object) });
       api.binding = null;
@@ -52,7 +53,7 @@ async function start({ isForbidden = false, binding = null as object | null } = 
     api.version = 100;
     api.binding = bindingOf(until, namespace);
   };
-  return { api, context, logger, record, onChange, wait, suspend };
+  return { api, context, logger, record, onChange, wait, suspend, watches };
 }
 
 test('a suspension and its end are each reported once, within two seconds', async () => {
@@ -119,6 +120,19 @@ test('new terms replace the series of a suspension, and get an Event of their ow
   const metrics = await context.metrics.registry.metrics();
   expect(metrics.match(/until="[^"]*"/g)).toEqual(['until="2099-01-01T00:00:00Z"']);
   expect(new Set(record.mock.calls.map(([event]) => (event as EventContent).id)).size).toBe(2);
+});
+
+test('many changes in a row count at once, and wake the other tasks only twice', async () => {
+  const { context, onChange, wait, watches } = await start();
+  for (let index = 0; index < 50; index += 1) {
+    const object = bindingOf(null, `team-${index}`, { resourceVersion: String(100 + index) });
+    watches[0]!.event('ADDED', object);
+    await settle();
+    expect(context.controls.suspendedNamespaces.size).toBe(index + 1);
+  }
+  expect(onChange).toHaveBeenCalledOnce();
+  await wait(1);
+  expect(onChange).toHaveBeenCalledTimes(2);
 });
 
 test('while probes show no suspension, the RoleBinding is read only once a minute', async () => {

@@ -208,7 +208,7 @@ it('both commands say that a suspension stays if another webhook blocks its Role
 
 it.each<[Attribution, number, boolean]>([
   ['other', 600_000, true],
-  ['presumed', 600_000, true],
+  ['suspected', 600_000, true],
   ['other', -1_000, false],
   ['holder', 600_000, false],
   ['system', 600_000, false],
