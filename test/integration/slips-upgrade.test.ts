@@ -157,13 +157,19 @@ describe.runIf(isInHistory(lastReleaseWithSlips))('slips that 0.9.0 has stored',
     await changeTo(thisCheckout);
   });
 
-  test.each(['create', 'apply'])('that are in force can be restored with `kubectl %s`', async (verb) => {
-    const inForce = ['correct', 'line-added', 'blank', 'helm-misspelt'];
-    const backup = await kubectl(kubeconfig, ['get', 'clusterlockpolicies', ...inForce, '-o=yaml']);
-    await kubectl(kubeconfig, ['delete', 'clusterlockpolicies', ...inForce]);
+  test.each(['create', 'apply'])('that are valid can be restored with `kubectl %s`', async (verb) => {
+    const valid = ['correct', 'blank', 'helm-misspelt'];
+    const backup = await kubectl(kubeconfig, ['get', 'clusterlockpolicies', ...valid, '-o=yaml']);
+    await kubectl(kubeconfig, ['delete', 'clusterlockpolicies', ...valid]);
     await kubectl(kubeconfig, [verb, '-f', '-'], await withScopes(backup));
-    for (const name of inForce) await untilChecked(name);
+    for (const name of valid) await untilChecked(name);
     await expectAsStored();
+  });
+
+  test('that are invalid cannot be restored from their export', async () => {
+    const backup = await kubectl(kubeconfig, ['get', 'clusterlockpolicy/line-added', '-o=yaml']);
+    const restore = kubectl(kubeconfig, ['create', '--dry-run=server', '-f', '-'], backup);
+    await expect(restore).rejects.toThrow('this is the export of an invalid object');
   });
 
   test('end with the corrected file', async () => {
