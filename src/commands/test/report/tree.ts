@@ -2,7 +2,7 @@
 import type { TextStyler } from '../../../text/print/terminal.ts';
 import { printable, escapeCiCommands } from '../../../text/print/text.ts';
 import { padToWidth, textWidth } from '../../../text/print/width.ts';
-import { describeVerdict, messagesOf } from '../outcome.ts';
+import { describeVerdict, messagesOf, type StepOutcome } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
 import { countTests, type SuiteResult, type TestResult } from '../result.ts';
 
@@ -51,7 +51,7 @@ function nextStep(tests: readonly TestResult[], untested: readonly string[]): st
   const failures = tests.filter(({ passed }) => !passed);
   if (failures.length === 0 && untested.length > 0)
     return 'All passed, but what is named at the top is NOT tested. Next: check its namespace and its `match` or `lock`, or add tests.';
-  if (failures.length === 0) return 'All passed. Next: apply the policies with kubectl, if you have not yet.';
+  if (failures.length === 0) return 'All passed.';
   const ofSuites = failures.filter(({ cause }) => cause === undefined).length;
   if (ofSuites === 0)
     return 'Some FAILED because of the cluster. Next: remove the cause that is named at the top.';
@@ -91,12 +91,20 @@ function* testLines({ test, why, steps }: TestResult, path: string, paint: TextS
     yield paint('green', `${indent}- expected: ${describeVerdict(step.expect)}`);
     yield paint('red', `${indent}+ got:      ${describeVerdict(outcome)}`);
     for (const message of messagesOf(outcome)) yield `${indent}${printable(message, textMax)}`;
+    if (step.expect.kind === 'allow' && (outcome.kind === 'audit' || outcome.kind === 'warn'))
+      yield `${indent}${passingHint(outcome)}`;
     yield paint('dim', `${indent}at ${path}:${step.line}`);
     if (skipped > 0) yield paint('dim', `   ${skipped} more not played`);
   }
   if (why === null) return;
   yield `   ${paint('red', printable(why, textMax))}`;
   yield paint('dim', `   at ${path}:${test.line}`);
+}
+
+/** Explains why `expect: allow` fails for a write that passes, and says what to write instead. */
+function passingHint({ kind, reasons: [reason] }: StepOutcome): string {
+  const how = kind === 'audit' ? 'lockwarden records it' : 'with a warning';
+  return `The write passes, but ${how}. If that is right, write: expect: { ${kind}: ${reason ?? 'REASON'} }`;
 }
 
 function noteOn({ expect, outcome }: StepResult): string {

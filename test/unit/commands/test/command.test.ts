@@ -97,9 +97,7 @@ describe('lockwarden test', () => {
     put('.cache/suite.locktest.yaml', failing);
     const { code, stdout } = await run({});
     expect(code).toBe(0);
-    expect(stdout).toBe(
-      '4 passed in 0 ms\n\nAll passed. Next: apply the policies with kubectl, if you have not yet.\n',
-    );
+    expect(stdout).toBe('4 passed in 0 ms\n\nAll passed.\n');
     expect(JSON.parse((await run({ output: 'json' })).stdout)).toMatchObject({
       suites: [
         { name: 'a', path: `${folder}/a/suite.locktest.yaml` },

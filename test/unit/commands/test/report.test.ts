@@ -61,6 +61,19 @@ orders /suites/orders.locktest.yaml
 Some FAILED. Next: correct the policy or the expectation; --run NAME repeats one test.
 `));
 
+  it('says what to write for a write that passes and is recorded, and that passes', async () => {
+    const run = (expected: string) => {
+      const text = `policies: []
+lock: { start: { holder: a } }
+tests: [{ name: deletion, steps: [{ actor: b, action: delete, expect: ${expected} }] }]`;
+      return runSuiteOffline(suiteOf(text), clock);
+    };
+    const tree = treeReportOf([await run('allow')], 1, createTextStyler(false));
+    const [, advised = ''] = /write: expect: (.*)/.exec(tree) ?? [];
+    expect(advised).toBe('{ audit: LiveLockDeleted }');
+    expect((await run(advised)).tests).toMatchObject([{ passed: true }]);
+  });
+
   it('is coloured on request', () => {
     const tree = treeReportOf(results, 1_250, createTextStyler(true));
     expect(tree).toContain('\u001b[31mFAILED\u001b[39m');
