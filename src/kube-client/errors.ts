@@ -68,6 +68,11 @@ export function isKubeError(error: unknown, ...kinds: readonly KubeErrorKind[]):
   return error instanceof KubeError && kinds.includes(error.kind);
 }
 
+/** Appends another way out to the message of an RBAC denial. Any other error is returned as it is. */
+export function withAdviceIfForbidden(error: unknown, advice: string): unknown {
+  return isKubeError(error, 'forbidden') ? new KubeError(error.kind, error.message + advice, error) : error;
+}
+
 /** How to log the end of a watch. A healthy API server ends one with 410 if its cache has moved on, and a new list repairs that. */
 export function levelOfInterruption({ status }: KubeError): 'info' | 'warn' {
   return status === 410 ? 'info' : 'warn';

@@ -26,7 +26,7 @@ interface Marks {
 
 export const managedBy = 'app.kubernetes.io/managed-by';
 const fluxName = 'Flux';
-const argoName = 'Argo CD';
+export const argoName = 'Argo CD';
 
 /** The field managers that own a field, such as `['metadata', 'labels', 'team']`. An item of a list is given as `k:{"name":"a"}`. */
 export function writersOf({ metadata }: KubeObject, field: readonly string[]): readonly string[] {

@@ -253,8 +253,17 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     /** When a replica saw this, if the fact comes from its earlier report. Otherwise it holds at the end of the diagnosed period. */
     seenMs: ms.optional(),
   }),
-  /** How many pods the last holder's workload has, or is to have, that could take `lock`. A replica counts at most two. */
-  z.object({ kind: z.literal('candidates'), atMs: ms, lock: text, count: z.number() }),
+  /**
+   * How many pods the last holder's workload has, or is to have, that could take `lock`. A replica counts at most two. With
+   * `isRejected`, it is instead a candidate of any workload, which lockwarden rejected at `atMs`.
+   */
+  z.object({
+    kind: z.literal('candidates'),
+    atMs: ms,
+    lock: text,
+    count: z.number(),
+    isRejected: z.boolean().optional(),
+  }),
   /** A workload was deleted or scaled to zero. `workload` is `KIND/NAMESPACE/NAME`, as workloads.ts builds it. */
   z.object({ kind: z.literal('gone'), atMs: ms, workload: text, isScaledDown: z.boolean() }),
   /**

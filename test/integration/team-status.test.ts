@@ -1,7 +1,9 @@
-/** What a team with only its namespace's permissions learns from `status`, and the recipes of docs/policies.md, checked by real thefts. */
+/** What a team with only its namespace's permissions learns from the commands, and the recipes of docs/policies.md, checked by real thefts. */
+import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
@@ -41,13 +43,15 @@ async function admit(namespace: string): Promise<void> {
   for (const body of bindings) await installation.cluster.client.request({ method: 'POST', path, body });
 }
 
-/** Runs `status` as a member of the team, or as the cluster's administrator. */
-async function status(who: Member | 'cluster', flags = '', namespace = 'team') {
+/** Runs a command as a member of the team, or as the cluster's administrator. */
+async function ask(who: Member | 'cluster', line: string) {
   const KUBECONFIG = who === 'cluster' ? installation.cluster.controlPlane.kubeconfig : kubeconfigOf(who);
-  const args = `status -n ${namespace} ${flags}`.trim().split(' ');
-  const { code, stdout, stderr } = await runLockwarden(args, { KUBECONFIG });
+  const { code, stdout, stderr } = await runLockwarden(line.trim().split(' '), { KUBECONFIG });
   return { code, stdout, stderr, answer: `${String(code)} ${stdout.split('\n')[0] ?? ''}` };
 }
+
+const status = (who: Member | 'cluster', flags = '', namespace = 'team') =>
+  ask(who, `status -n ${namespace} ${flags}`);
 
 /** Waits until a real theft in the namespace has this outcome. */
 async function untilTheft(namespace: string, outcome: 'passes' | 'is rejected'): Promise<void> {
@@ -138,7 +142,7 @@ describe('`status -n team`', () => {
     [
       'one lock only warns',
       { match: { names: ['older'] }, enforcement: 'Warn' },
-      /^1 Partly protected: 1 lock/,
+      /^1 Partly protected: configmap\/team\/older can be stolen/,
     ],
     ['the user is exempt', { exempt: { users: ['admin'] } }, /^1 Protection is not known: a dry run/],
     [
@@ -174,6 +178,67 @@ describe('`status -n team`', () => {
     const { answer } = await status('admin');
     await shell('kubectl -n lockwarden-system delete rolebinding lockwarden-suspended');
     expect(answer).toMatch(/^1 Not protected: lockwarden is suspended, or/);
+  });
+});
+
+describe('a member of a team', () => {
+  test('gets the answer of `status -n` from `locks` and `explain` too', async () => {
+    const all = await Promise.all([ask('edit', 'locks -n team'), ask('admin', 'explain lease/team/lock-1')]);
+    for (const { answer, stdout, stderr } of all) {
+      expect(answer).toMatch(/^0 Enforced: lockwarden rejects an early takeover of /);
+      expect(stdout + stderr).not.toMatch(/not known|may not/i);
+    }
+  });
+
+  test('learns that its own policy leaves a lock without a leader, and whom it rejects', async () => {
+    const namespace = await createTestNamespace(installation.cluster.controlPlane.kubeconfig, 'locked');
+    const { name } = namespace;
+    await admit(name);
+    await namespace.serviceAccount('app');
+    const candidate = await createCandidate(namespace, 'app', 'orders-0');
+    const spec = {
+      holderIdentity: 'gone',
+      leaseDurationSeconds: 1,
+      leaseTransitions: 0,
+      renewTime: '2026-01-01T00:00:00.000000Z',
+    };
+    const path = `/apis/coordination.k8s.io/v1/namespaces/${name}/leases`;
+    await installation.cluster.client.request({
+      method: 'POST',
+      path,
+      body: { metadata: { name: 'orders' }, spec },
+    });
+    await apply('ours', { candidates: { serviceAccounts: ['other'] } }, name);
+    await shell(`kubectl wait --for=condition=Ready lockpolicy/ours -n ${name} --timeout=60s`);
+
+    const review = await ask('edit', `review --cluster -n ${name}`);
+    const [advice = ''] = /kubectl events .*/.exec(review.stderr) ?? [];
+    const env = { ...process.env, KUBECONFIG: kubeconfigOf('edit') };
+    await vi.waitFor(
+      async () => {
+        expect((await candidate.take('orders'))?.message).toContain('CandidateNotAllowed');
+        const { stdout: events } = await promisify(execFile)('bash', ['-ec', advice], { env });
+        expect(events).toMatch(
+          new RegExp(`LockedOut .*Lease/orders .*${name}/app .*lockpolicy/${name}/ours`),
+        );
+      },
+      { ...patience, interval: 1_000 },
+    );
+    const lines = [
+      `status -n ${name}`,
+      `locks -n ${name}`,
+      `explain lease/${name}/orders`,
+      `diagnose -n ${name}`,
+    ];
+    for (const { stdout } of await Promise.all(lines.map((line) => ask('edit', line)))) {
+      expect(stdout).toContain(`candidate ${name}/app (CandidateNotAllowed`);
+      expect(stdout).not.toMatch(/abandoned|Ask again/i);
+    }
+
+    await shell(`kubectl delete lockpolicy/ours -n ${name}`);
+    await vi.waitFor(async () => expect(await candidate.take('orders')).toBeNull(), patience);
+    candidate.close();
+    expect((await status('admin', '', name)).stdout).not.toMatch(/no leader/i);
   });
 });
 

@@ -40,8 +40,13 @@ import {
   unreadDataLines,
   type UnreadData,
 } from '../../inspect/cluster/snapshot/limits.ts';
+import { teamCaveat } from '../../inspect/cluster/snapshot/team-limits.ts';
 import type { LockWithHolderProcess } from '../../inspect/cluster/reading/one-lock.ts';
-import { durationlessHoldersOf, type DurationlessHolders } from '../../inspect/cluster/rows/lock-rows.ts';
+import {
+  durationlessHoldersOf,
+  type DurationlessHolders,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
 import { formatStep } from '../../text/print/advice.ts';
 import { datedByWrite, observedAtStart } from './misdated.ts';
 import { candidateRequirementsOf, type CandidateRequirements } from './requirements.ts';
@@ -115,6 +120,8 @@ export interface LockExplanation {
   readonly takeover: ExplainedTakeover | null;
   /** How well the lock is protected. `Unknown` if an object that this depends on could not be read. */
   readonly protection: ProtectionState | 'Unknown';
+  /** What an early takeover has got as a dry run. Only set for a team, which may not read what `protection` depends on. */
+  readonly earlyTakeover?: NonNullable<LockRow['earlyTakeover']>;
   /** A failing task of a replica. Set only if `protection` is `Unknown`. */
   readonly failure?: string;
   /** The worst problem that weakens the protection of all locks, as `lockwarden status` reports it. */
@@ -154,6 +161,7 @@ type CopiedIntoReport =
   | 'pod'
   | 'faults'
   | 'lockoutAdvice'
+  | 'earlyTakeover'
   | 'findings'
   | 'ifHolderDies'
   | 'isInstalled'
@@ -174,6 +182,8 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
   readonly installedAtMs?: number | undefined;
   readonly cause: ClusterProblem | null;
   readonly limits: readonly UnreadData[];
+  /** The part of `limits` that the text mentions. By default, all. */
+  readonly shownLimits?: readonly UnreadData[];
   /** How well the lock is protected. Absent if that is not known. */
   readonly protection?: Protection;
   readonly failure?: string;
@@ -195,6 +205,9 @@ const ofMissingRecord = `this holds only if its program writes the annotation ${
 const ofUnknownHolder =
   'no holder of it is known, so this holds only for one that writes with its pod’s token, under an identity of its own';
 const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
+
+/** Begins the entry of `faults` about a lockout. */
+export const noLeaderPrefix = 'it has no leader: ';
 
 export const defaultsSource = 'built-in defaults';
 
@@ -230,7 +243,7 @@ export function lockExplanationOf(inputs: ExplanationInputs): LockExplanation {
     ...(inputs.lockoutAdvice !== undefined && { lockoutAdvice: inputs.lockoutAdvice }),
     ifHolderDies: inputs.ifHolderDies,
     releaseCommand: formatStep(releaseStep(lock)),
-    limit: unreadDataLines(limits).join('; ') || null,
+    limit: limitOf(inputs),
     limits: limits.map(describeUnreadData),
     guarded: effective !== null,
     isInstalled: inputs.isInstalled,
@@ -244,12 +257,18 @@ export function lockExplanationOf(inputs: ExplanationInputs): LockExplanation {
     ),
     takeover: effective !== null && inputs.isEnforcementKnown ? takeoverOf(inputs, effective.settings) : null,
     protection,
+    ...(inputs.earlyTakeover !== undefined && { earlyTakeover: inputs.earlyTakeover }),
     ...(inputs.failure !== undefined && { failure: inputs.failure }),
     cause: cause && { answer: cause.answer, headline: cause.headline, why: cause.why, remedy: cause.remedy },
     findings: inputs.findings,
     gaps: gaps.map(explainGap),
     exception: protection === 'Enforcing' ? exceptionOf(inputs) : null,
   };
+}
+
+function limitOf({ limits, shownLimits = limits, earlyTakeover }: ExplanationInputs): string | null {
+  const ofTeam = earlyTakeover === undefined ? [] : [teamCaveat];
+  return [...unreadDataLines(shownLimits), ...ofTeam].join('; ') || null;
 }
 
 function exceptionOf({ lock, state, memory, now, effective, holderPod }: ExplanationInputs): string | null {

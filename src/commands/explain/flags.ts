@@ -6,7 +6,7 @@ Examples:
   lockwarden explain cm/legacy-lock -n team -o yaml
   Name the lock as lockwarden prints it:
     lockwarden explain lease/team/my-operator
-  Also show the default settings and rules:
+  Also show the default settings and rules, and what holds during an outage:
     lockwarden explain lease/team/my-operator -o wide`;
 
 export function addExplainCommand(program: CliCommand): void {

@@ -12,6 +12,7 @@ import {
 } from '../../inspect/cluster/reading/read-cluster.ts';
 import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/reading/read.ts';
 import { ClusterReader } from '../../inspect/cluster/reading/cluster-reader.ts';
+import { withTrialsIfPermitted } from '../../inspect/cluster/reading/trials.ts';
 import { readDualLockFaults } from './cluster-faults.ts';
 import { lockExplanationOf, type LockExplanation } from './explanation.ts';
 import { explanationInputsIn } from './subject.ts';
@@ -68,7 +69,8 @@ export async function readLockExplanation(
     reading,
     await completeSnapshot(reading, loader, { ...parts, context }),
   );
-  return lockExplanationOf(explanationInputsIn(snapshot, lock, found, faults, clock));
+  const tried = await withTrialsIfPermitted(client, snapshot, lock.namespace, lock);
+  return lockExplanationOf(explanationInputsIn(tried, lock, found, faults, clock));
 }
 
 async function readFenceFaults(

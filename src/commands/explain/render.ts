@@ -15,16 +15,19 @@ import { addOnNamespace, isAddOnLock } from '../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { formatStep, inlineStep, quotedStepNote, shellStep } from '../../text/print/advice.ts';
 import { formatData, type DataFormat } from '../../text/print/data.ts';
+import { eventsAdvice } from '../../text/print/events-advice.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';
 import { camelExplanation } from '../../inspect/locks/exception.ts';
 import { needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { nothingToDo } from '../../inspect/cluster/checks/answer.ts';
 import { isGuessedElsewhere } from '../../inspect/cluster/snapshot/pods/pod-index.ts';
 import { gapsThatMatter, isAbandonedLock } from '../../inspect/cluster/rows/lock-rows.ts';
 import {
   defaultsSource,
+  noLeaderPrefix,
   type ExplainedRule,
   type ExplainedValue,
   type LockExplanation,
@@ -54,15 +57,13 @@ export function renderExplanation(
   width = Infinity,
 ): string {
   if (format !== 'table' && format !== 'wide') return formatData(explanation, format);
-  const { lock, guarded, isInstalled, policies, arePoliciesKnown, conflicts, limit } = explanation;
-  const warnings = [
-    ...findingSentences(explanation),
-    ...(explanation.fences?.length ? [`Fences: ${explanation.fences.join(', ')}.`] : []),
-    ...explanation.faults.map((fault) => `Warning: ${printable(fault)}.`),
-    ...(limit === null ? [] : [`${capitalised(printable(limit))}.`]),
-  ];
+  const { lock, guarded, isInstalled, policies, arePoliciesKnown, conflicts } = explanation;
+  const isWide = format === 'wide';
+  const noLeader = noLeaderSentences(explanation);
+  const isOfTeam = explanation.earlyTakeover !== undefined;
+  const warnings = warningSentences(explanation);
   const brief = withoutLeaseLines(explanation);
-  if (brief !== null) return [...brief, ...warnings, ''].join('\n');
+  if (brief !== null) return [...noLeader, ...brief, ...warnings, ''].join('\n');
   const ofKind = explanation.gaps.find(({ cause }) => cause === 'KindExcluded');
   if (ofKind !== undefined) {
     const verdict = `${stateThat(explanation, 'not protected')}: ${ofKind.why}.`;
@@ -79,7 +80,7 @@ export function renderExplanation(
             `To see a policy that covers only add-ons: ${shellStep`lockwarden locks -n ${addOnNamespace}`}`,
           ]
         : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
-    return [verdict, ...lines, ''].join('\n');
+    return [...noLeader, verdict, ...lines, ''].join('\n');
   }
   if (isInstalled === false && policies.length === 0) {
     const verdict = `${stateThat(explanation, 'not protected')}: lockwarden is not installed, or is turned off.`;
@@ -93,23 +94,47 @@ export function renderExplanation(
     ].join('\n');
   }
   return [
-    verdictSentence(explanation),
+    ...noLeader,
+    ...(isOfTeam && noLeader.length > 0 ? [] : [verdictSentence(explanation)]),
     ...explanation.gaps.map(({ thief, why }) => `${capitalised(thief)}, because ${why}.`),
     ...(explanation.exception === null ? [] : [`But ${printable(explanation.exception)}.`]),
     '',
     ...holderSentences(explanation),
     ...(explanation.takeover === null ? [] : [takeoverSentence(explanation, explanation.takeover)]),
     ...failureSentences(explanation),
-    ...outageSentences(explanation),
-    ...outlookSentences(explanation),
+    ...(isWide || isOutageNotable(explanation) ? outageSentences(explanation, isWide) : []),
+    ...outlookSentences(explanation, isWide),
     ...policySentences(explanation),
     ...warnings,
     ...conflicts.map((conflict) => `Conflict: ${conflict}.`),
     '',
-    ...(format === 'wide' ? allSettings(explanation, width) : changedSettings(explanation)),
+    ...(isWide ? allSettings(explanation, width) : changedSettings(explanation)),
     ...(explanation.neededPolicy === null ? [nextSentence(explanation)] : policyLines(explanation)),
     '',
   ].join('\n');
+}
+
+function isLockout(fault: string): boolean {
+  return fault.startsWith(noLeaderPrefix);
+}
+
+function noLeaderSentences({ lock, faults }: LockExplanation): readonly string[] {
+  return faults
+    .filter(isLockout)
+    .map((each) => `${lock} has no leader: ${printable(each.slice(noLeaderPrefix.length))}.`);
+}
+
+/** The lock's problems and fences, what could not be read, and for a team where its rejections are. */
+function warningSentences(explanation: LockExplanation): readonly string[] {
+  const { lock, faults, fences, limit, earlyTakeover } = explanation;
+  const told = faults.some(isLockout) ? [...toldFindings, 'no-candidate' as const] : toldFindings;
+  return [
+    ...findingSentences(explanation, told),
+    ...(fences?.length ? [`Fences: ${fences.join(', ')}.`] : []),
+    ...faults.filter((fault) => !isLockout(fault)).map((fault) => `Warning: ${printable(fault)}.`),
+    ...(limit === null ? [] : [`${capitalised(printable(limit))}.`]),
+    ...(earlyTakeover === undefined ? [] : [capitalised(eventsAdvice(parseLockRef(lock).namespace))]),
+  ];
 }
 
 /** The short report for an object without an election record or a lease duration. Null for an ordinary lock. */
@@ -137,9 +162,14 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
   ];
 }
 
-/** Says what would happen if the holder died. Empty if it is gone already, or its lease has expired or cannot expire. */
-function outlookSentences(explanation: LockExplanation): readonly string[] {
-  const { ifHolderDies, holderProcess, gaps, findings, takeover } = explanation;
+/**
+ * Says what would happen if the holder died: with `-o wide`, or if that is not what a policy asks for. Empty if the holder is gone already,
+ * or its lease has expired or cannot expire.
+ */
+function outlookSentences(explanation: LockExplanation, isWide: boolean): readonly string[] {
+  const { ifHolderDies, holderProcess, gaps, findings, takeover, values } = explanation;
+  const asked = values.find(({ name }) => name === 'deadHolder')?.value.split(',')[0] ?? 'Wait';
+  if (!isWide && asked === ifHolderDies?.action) return [];
   const isPointless =
     hasStopped(holderProcess) ||
     takeover?.hasExpired === true ||
@@ -151,16 +181,21 @@ function outlookSentences(explanation: LockExplanation): readonly string[] {
 /** The findings that other sentences of the report already describe. */
 const toldFindings: readonly FindingCode[] = ['needs-policy', 'untimed', 'unreadable'];
 
-function findingSentences({ findings, leaseless }: LockExplanation): readonly string[] {
+function findingSentences(
+  { findings, leaseless }: LockExplanation,
+  told: readonly FindingCode[],
+): readonly string[] {
   return findings
-    .filter(({ code }) => leaseless === null && !toldFindings.includes(code))
+    .filter(({ code }) => leaseless === null && !told.includes(code))
     .map(
       ({ code, message }) => `${code === 'abandoned' ? 'It is abandoned' : `Problem (${code})`}: ${message}.`,
     );
 }
 
-function policySentences({ policies, arePoliciesKnown }: LockExplanation): readonly string[] {
+function policySentences({ policies, arePoliciesKnown, earlyTakeover }: LockExplanation): readonly string[] {
   const names = policies.join(', ');
+  if (!arePoliciesKnown && earlyTakeover !== undefined && names !== '')
+    return [`Policies of its namespace, the most specific last: ${names}.`];
   if (!arePoliciesKnown)
     return names === '' ? [] : [`Policies that could be read: ${names}. Others may change their settings.`];
   return [
@@ -222,6 +257,8 @@ function stateThat({ lock, exists }: LockExplanation, verdict: Verdict): string 
 
 function verdictSentence(explanation: LockExplanation): string {
   const { lock, protection, exists, failure, cause } = explanation;
+  const isTried = (explanation.earlyTakeover ?? 'untried') !== 'untried';
+  if (isTried && protection === 'Unknown' && cause?.headline != null) return printable(cause.headline);
   if (protection === 'Unknown') {
     const known = cause?.answer === 'no' ? ` ${printable(cause.headline ?? `${cause.why}.`)}` : '';
     const subject = exists ? `The protection of ${lock}` : `${lock} does not exist. Its protection`;
@@ -245,18 +282,30 @@ const verdicts: Readonly<Record<ProtectionState, Verdict>> = {
   Nothing: 'not protected',
 };
 
+/** Whether an outage is under way, or would let a theft pass for a reason that the report has not given yet. */
+function isOutageNotable(explanation: LockExplanation): boolean {
+  const { protection, whileDown, gapWhileDown, rejectsAtOnce, gaps } = explanation;
+  if (protection === 'StandInOnly' || protection === 'FailingClosed') return true;
+  if (gapWhileDown !== null) return !isOutageGapReported(explanation);
+  return whileDown !== 'Closed' && rejectsAtOnce === false && !gaps.some(({ ways }) => ways.includes('Take'));
+}
+
+function isOutageGapReported({ gaps, whileDown, gapWhileDown: gap }: LockExplanation): boolean {
+  return gaps.some(
+    ({ cause, ways }) =>
+      cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
+  );
+}
+
 /** Says what protects the lock while lockwarden is down. Leaves out why the protection is not enough if the report has already said so. */
-function outageSentences(explanation: LockExplanation): readonly string[] {
-  const { lock, whileDown, gapWhileDown: gap, gaps, rejectsAtOnce, checksReleases } = explanation;
+function outageSentences(explanation: LockExplanation, isWide: boolean): readonly string[] {
+  const { lock, whileDown, gapWhileDown: gap, rejectsAtOnce, checksReleases } = explanation;
   if (whileDown === 'Unknown') return [];
   if (whileDown === 'Nothing' && rejectsAtOnce)
     return [
       'While lockwarden is down, the API server rejects early takeovers, although no stand-in covers the lock.',
     ];
-  const isReported = gaps.some(
-    ({ cause, ways }) =>
-      cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
-  );
+  const isReported = isOutageGapReported(explanation);
   const conjunction = whileDown === 'Switch' ? 'but' : 'because';
   const why = gap === null || isReported ? '' : `, ${conjunction} ${gap.why} (${gap.remedy})`;
   const sentence = `While lockwarden is down, ${outageProtections[whileDown]}${why}.`;
@@ -265,6 +314,7 @@ function outageSentences(explanation: LockExplanation): readonly string[] {
   const since = rejectsAtOnce
     ? 'That holds from the first second of an outage on.'
     : 'That begins only about ten seconds into an outage.';
+  if (!isWide) return [sentence, ...(rejectsAtOnce ? [] : [since])];
   if (!checksReleases) return [sentence, `${since} A release or a deletion passes.`];
   return [
     sentence,
@@ -276,7 +326,10 @@ function outageSentences(explanation: LockExplanation): readonly string[] {
 function nextSentence(explanation: LockExplanation): string {
   const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign, cause } = explanation;
   if (explanation.lockoutAdvice !== undefined) return explanation.lockoutAdvice;
-  if (cause !== null && (protection === 'Unknown' || protection === 'Enforcing'))
+  // A team's dry run that was rejected, or not made, leaves nothing to do about the protection.
+  const { earlyTakeover } = explanation;
+  const isSettled = earlyTakeover === 'untried' ? cause?.answer !== 'no' : cause?.remedy === nothingToDo;
+  if (cause !== null && !isSettled && (protection === 'Unknown' || protection === 'Enforcing'))
     return printable(cause.remedy);
   if (protection === 'FailingClosed')
     return `To see why lockwarden does not answer: ${shellStep`lockwarden status`}`;
@@ -298,9 +351,10 @@ function nextSentence(explanation: LockExplanation): string {
     return `To see the remedies: ${shellStep`lockwarden locks -n ${namespace}`}`;
   if (isAbandonedLock(explanation))
     return `To see whether a pod fails to take it: ${shellStep`lockwarden diagnose -n ${namespace}`}`;
-  if (!exists) return `To see the locks that exist: ${shellStep`lockwarden locks -A`}`;
-  return explanation.limit === null
-    ? 'Nothing needs to be done.'
+  if (!exists)
+    return `To see the locks that exist: ${shellStep`lockwarden locks ${earlyTakeover === undefined ? '-A' : ['-n', namespace]}`}`;
+  return explanation.limit === null || isSettled
+    ? nothingToDo
     : 'As far as it could be checked, nothing needs to be done.';
 }
 

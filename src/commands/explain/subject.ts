@@ -18,10 +18,11 @@ import {
   protectionIn,
   theftTargetIn,
 } from '../../inspect/cluster/rows/claims.ts';
-import { lockRowOf, shownFindingsOf } from '../../inspect/cluster/rows/lock-rows.ts';
+import { lockRowOf, shownFindingsOf, trialOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
 import { policyFaultsOf } from './cluster-faults.ts';
-import type { ExplanationInputs } from './explanation.ts';
+import { shownLimitsOf } from '../../inspect/cluster/snapshot/team-limits.ts';
+import { noLeaderPrefix, type ExplanationInputs } from './explanation.ts';
 import { whileDownIn, type WhileDown } from './while-down.ts';
 
 const suspendedFenceFault =
@@ -50,6 +51,7 @@ export function explanationInputsIn(
   return {
     ...found,
     ...protectionInputsIn(snapshot, lock),
+    ...trialOf(snapshot, lock),
     lock,
     now: target.now,
     object: snapshot.locks.get(lock)?.last?.object,
@@ -69,13 +71,14 @@ export function explanationInputsIn(
     ...(lockoutAdvice !== null && { lockoutAdvice }),
     fences,
     faults: [
-      ...lockouts.map(({ message }) => `it has no leader: ${message}`),
+      ...lockouts.map(({ message }) => noLeaderPrefix + message),
       ...policyFaultsOf(store, lock, presentHolderOf(found, account, clock)),
       ...(fences?.length && isSuspendedIn(own.installation, lock.namespace) ? [suspendedFenceFault] : []),
       ...ignoredLabelsIn(snapshot, lock.namespace).map(({ message }) => message),
       ...faultsFromReading,
     ],
     limits: unreadDataOf(snapshot),
+    shownLimits: shownLimitsOf(snapshot),
   };
 }
 

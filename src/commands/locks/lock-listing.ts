@@ -12,7 +12,8 @@ import {
   type PolicyProblem,
 } from '../../inspect/cluster/checks/policy-problems.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
+import { shownLimitsOf } from '../../inspect/cluster/snapshot/team-limits.ts';
+import { hasTrials, unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
 import {
   unmatchedPoliciesIn,
   type UnmatchedPolicy,
@@ -34,6 +35,10 @@ export interface LockListing {
   readonly ownNamespace: string;
   /** What could not be read. */
   readonly limits: readonly UnreadData[];
+  /** The part of `limits` that a table mentions. */
+  readonly shownLimits: readonly UnreadData[];
+  /** Whether a team's dry runs answer in place of lockwarden's objects. */
+  readonly isTried: boolean;
   /** The problems that show only in a watch of renewals, if no replica is known to be watching. */
   readonly needWatch: readonly FindingCode[];
   /** Risks that the API does not reveal, such as webhooks loaded from files. Each is a clause of a sentence. */
@@ -68,6 +73,8 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
     namespace,
     ownNamespace,
     limits: unreadDataOf(snapshot),
+    shownLimits: shownLimitsOf(snapshot),
+    isTried: hasTrials(snapshot),
     // Replicas watch all renewals, and report problems in Events.
     needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: [

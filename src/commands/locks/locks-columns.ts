@@ -17,7 +17,21 @@ import { colourOfFinding } from '../output/finding-text.ts';
 export type RowUpdate = LockRow | (LockRef & { readonly deleted: true });
 
 const renewed: Column<LockRow> = ['RENEWED', ageCell];
-export const protectionColumn: Column<LockRow> = ['PROTECTION', protectionCell];
+const protectionColumn: Column<LockRow> = ['PROTECTION', protectionCell];
+const trialCells: Readonly<Record<NonNullable<LockRow['earlyTakeover']>, string>> = {
+  rejected: 'rejected',
+  unanswered: 'rejected without lockwarden',
+  warned: 'passes with a warning',
+  passed: 'passes',
+  vacant: 'not known: no live lease',
+  denied: 'not known',
+  unclear: 'not known',
+  untried: 'not tried',
+};
+const trialColumn: Column<LockRow> = [
+  'EARLY TAKEOVER',
+  ({ earlyTakeover = 'untried' }) => trialCells[earlyTakeover],
+];
 const findings: Column<LockRow> = [
   'FINDINGS',
   (row) =>
@@ -29,14 +43,7 @@ const findings: Column<LockRow> = [
 ];
 
 /** The default columns. HOLDER shows the pod if it is known, which says more than the identity and is shorter. */
-function narrowWith(protection: Column<LockRow>): readonly Column<LockRow>[] {
-  return [['HOLDER', holderCell], renewed, protection, findings];
-}
-
-/** The default columns for one namespace, with the given one about protection. */
-export function lockColumnsWith(protection: Column<LockRow>): readonly Column<LockRow>[] {
-  return [['LOCK', lockKindSlashName], ...narrowWith(protection)];
-}
+const narrow: readonly Column<LockRow>[] = [['HOLDER', holderCell], renewed, protectionColumn, findings];
 
 const wide: readonly Column<LockRow>[] = [
   ['HOLDER', ({ holder }) => holder ?? emptyCell],
@@ -56,9 +63,20 @@ const wide: readonly Column<LockRow>[] = [
   findings,
 ];
 
-export function locksTableColumns(isWide: boolean, allNamespaces: boolean): readonly Column<RowUpdate>[] {
-  const ofLock = (isWide ? wide : narrowWith(protectionColumn)).map((column): Column<RowUpdate> => {
-    const [title, text, style] = column;
+interface TableKind {
+  readonly isWide?: boolean;
+  readonly allNamespaces?: boolean;
+  /** Whether a team's dry runs are shown in place of the protection. */
+  readonly isTried: boolean;
+}
+
+export function locksTableColumns({
+  isWide,
+  allNamespaces,
+  isTried,
+}: TableKind): readonly Column<RowUpdate>[] {
+  const ofLock = (isWide ? wide : narrow).map((column): Column<RowUpdate> => {
+    const [title, text, style] = isTried && column === protectionColumn ? trialColumn : column;
     const cellOfDeleted = column === protectionColumn ? '(deleted)' : '';
     return [
       title,

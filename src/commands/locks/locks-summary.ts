@@ -85,10 +85,11 @@ export function locksHeadline(listing: LockListing): string {
     ofLocks(rows.filter(canBeStolen), 'can be stolen') ??
     ofPolicy ??
     ofLocks(withoutLease, 'cannot be protected') ??
-    abandoned ??
-    `No problem was found in ${locks}${unchecked}.`;
-  const counts = countLocksByState(rows).map(({ count, state }) => `${count} ${state}`);
-  return `${worst} Against theft: ${counts.join(', ')}.`;
+    abandoned;
+  const states = countLocksByState(rows);
+  const counts = states.map(({ count, state }) => `${count} ${state}`).join(', ');
+  if (worst !== null) return `${worst} Against theft: ${counts}.`;
+  return `${locks}, ${states.length === 1 ? (states[0]?.state ?? '') : counts}. No problem was found${unchecked}.`;
 }
 
 const countedStates = [
@@ -210,17 +211,19 @@ export function locksNextStep(
       return `${diagnoseCommand(namespace)} says why leaders were lost.`;
     if (problems.length > 0) return 'correct the problems above.';
   }
-  if (cause !== null) return uncapitalised(cause.remedy);
+  if (cause !== null && cause.kind !== 'AllRejected') return uncapitalised(cause.remedy);
   if (ofPolicy !== null) return ofPolicy;
   if (ignoredLabels.length > 0) return 'check the ignored label, for the reason above.';
-  const exposed = rows.find(
-    (row) =>
-      (row.gaps === null || exposingGapsOf(row).length > 0) && row.hasLease && row.enforcement !== null,
-  );
+  const exposed = rows.find((row) => mayBeExposed(row) && row.hasLease && row.enforcement !== null);
   if (exposed === undefined) return stepWithoutProblem(rows, namespace);
   return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
     ? `${inlineStep`lockwarden review --may-enforce`} says whether you can enforce the rules, and how.`
     : `${inlineStep`lockwarden explain ${describeLock(exposed)}`} says what would protect it.`;
+}
+
+/** Whether `explain` may know of a gap. If the answer comes from dry runs, it knows no more than the table. */
+function mayBeExposed(row: LockRow): boolean {
+  return row.gaps === null ? row.earlyTakeover === undefined : exposingGapsOf(row).length > 0;
 }
 
 function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {

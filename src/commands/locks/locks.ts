@@ -1,5 +1,6 @@
-/** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
+/** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. It stores nothing. */
 import type { KubeClient } from '../../kube-client/client.ts';
+import { withAdviceIfForbidden } from '../../kube-client/errors.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { findingCodes, needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
@@ -8,7 +9,9 @@ import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspec
 import { lockedOutLocksIn } from '../../inspect/cluster/checks/lockouts.ts';
 import { readClusterSnapshot } from '../../inspect/cluster/reading/read-cluster.ts';
 import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOf } from '../../inspect/cluster/snapshot/snapshot.ts';
+import { withTrialsIfPermitted } from '../../inspect/cluster/reading/trials.ts';
+import type { ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
+import { shownLimitsOf } from '../../inspect/cluster/snapshot/team-limits.ts';
 import { WatchedCluster } from '../../inspect/cluster/reading/watched-cluster.ts';
 import { lockListingOf, type LockListing } from './lock-listing.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
@@ -46,10 +49,15 @@ export async function runLocksCommand(options: LocksCommandOptions, io: CommandI
   const ownNamespace = await ownNamespaceOf(options, flagged);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace, ownNamespace };
-    const read = await readClusterSnapshot(scope);
-    const listing = lockListingOf(read.snapshot, namespace);
+    const read = await readClusterSnapshot(scope).catch((error: unknown) => {
+      throw options.namespace === undefined
+        ? withAdviceIfForbidden(error, ', or name your namespace with -n')
+        : error;
+    });
+    const tried = await withTrialsIfPermitted(client, read.snapshot, namespace);
+    const listing = lockListingOf(tried, namespace);
     if (failOn.length > 0 && !options.watch) await requireFailOnCanMatch(client, listing, failOn);
-    const printer = new LocksPrinter(options, io);
+    const printer = new LocksPrinter({ ...options, isTried: listing.isTried }, io);
     printer.printAll(listing);
     if (hasFinding(listing, failOn)) return exitCodeForFindings;
     if (!options.watch) return 0;
@@ -57,7 +65,7 @@ export async function runLocksCommand(options: LocksCommandOptions, io: CommandI
     return follow(
       new WatchedCluster(scope, read, { objectsEveryMs, wrote }),
       printer,
-      { failOn, namespace },
+      { failOn, namespace, team: tried.team },
       io,
     );
   });
@@ -73,10 +81,16 @@ async function requireFailOnCanMatch(
     throw uselessFailOnError(`without lockwarden, only a watch shows ${failOn.join(' and ')}; add --watch`);
 }
 
+interface WatchQuestion {
+  readonly failOn: readonly FindingCode[];
+  readonly namespace: string | null;
+  readonly team: ClusterSnapshot['team'];
+}
+
 async function follow(
   cluster: WatchedCluster,
   printer: LocksPrinter,
-  { failOn, namespace }: { readonly failOn: readonly FindingCode[]; readonly namespace: string | null },
+  { failOn, namespace, team }: WatchQuestion,
   io: CommandIo,
 ): Promise<number> {
   const timer = new AbortController();
@@ -88,7 +102,7 @@ async function follow(
       const snapshot = await cluster.next();
       const rows = lockRowsOf(snapshot);
       const lockedOut = lockedOutLocksIn(snapshot, rows, namespace);
-      printer.printLimits(unreadDataOf(snapshot));
+      printer.printLimits(shownLimitsOf(snapshot, team));
       printer.printChanges(rows);
       if (hasFinding({ rows, lockedOut }, failOn)) return exitCodeForFindings;
     }

@@ -32,9 +32,7 @@ import {
   type ClusterSnapshot,
 } from '../../inspect/cluster/snapshot/snapshot.ts';
 import { lockKinds } from '../../core/lock.ts';
-import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import { needsTrial } from '../../inspect/cluster/checks/trial-verdict.ts';
-import { runTrials } from '../../inspect/cluster/reading/trials.ts';
+import { withTrials } from '../../inspect/cluster/reading/trials.ts';
 import { omitNamespaceFromAdvice } from '../../text/print/advice.ts';
 import { requireTeamNamespace } from './team-namespace.ts';
 import { clusterStatusOf, type StatusReport } from './report.ts';
@@ -114,15 +112,6 @@ async function listLocks(
   reading.namespace = fallback ?? reading.namespace;
   if (fallback !== null) await loader.list(reading);
   return { lockList: { kind: 'incomplete', kinds: lockKinds, cause: 'denied' } };
-}
-
-/** Adds a team's dry runs, if the user may not read what the protection depends on. */
-async function withTrials(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
-  const { team, own, context } = snapshot;
-  if (team === undefined || own.doubt?.kind !== 'Denied') return snapshot;
-  const locks = lockRowsOf(snapshot).filter(needsTrial);
-  const trials = await runTrials(client, team.namespace, locks, context.policies.store);
-  return { ...snapshot, team: { ...team, trials } };
 }
 
 /** During a suspension, adds the locks that its end would leave without a leader for a while. */

@@ -1,5 +1,5 @@
 /** Builds the report of `lockwarden status`: whether a cluster's locks are protected against theft, and what is wrong. Pure. */
-import { describeLock } from '../../core/lock.ts';
+import { describeLock, lockKinds } from '../../core/lock.ts';
 import type { ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
 import type { Suspension } from '../../webhook/judge/suspension.ts';
 import { describeBypass } from '../../features/bypasses/bypass.ts';
@@ -25,7 +25,12 @@ import type { CertObjects } from '../../inspect/cluster/reading/installation.ts'
 import { describeUnreadData, unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
 import type { LockedOutLock } from '../../inspect/cluster/checks/lockouts.ts';
 import { isLeftOut } from '../../inspect/cluster/checks/survey.ts';
-import { isHarmlessLeftover, lockRowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import {
+  isHarmlessLeftover,
+  isLeftToLocks,
+  lockRowsOf,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
 import {
   unreadDataOf,
   type ClusterSnapshot,
@@ -38,7 +43,6 @@ import {
 import { waitsForStandIn, type ProtectionState } from '../../features/protection/protection.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import type { Confinement } from '../../features/stand-in/confinement.ts';
-import { addOnOffer } from './add-on-offer.ts';
 import { foundOrNull } from '../../inspect/cluster/snapshot/object-read.ts';
 import { worstServerFault, type ApiServerFault } from '../../inspect/cluster/checks/server-faults.ts';
 import type { InstallationConflict, LeftOverEntry } from '../../inspect/cluster/snapshot/own-objects.ts';
@@ -138,7 +142,10 @@ export interface StatusReport extends ClusterStatus {
   /** What only the text output and the exit code need. The JSON omits it. */
   readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'further' | 'causes'> & {
     readonly unread: readonly string[];
-    readonly addOnOffer: readonly string[];
+    /** The namespace to ask about instead, if the user may read neither the cluster's locks nor lockwarden's objects. */
+    readonly ownTeam: string | null;
+    /** The excluded locks, whose findings only the JSON has. */
+    readonly excluded: ReadonlySet<string>;
     readonly invalidPolicies: readonly string[];
     readonly podRestarts: readonly string[];
     /** The protection of each lock that is counted as abandoned, so that the table can subtract it from the counts by protection. */
@@ -231,9 +238,14 @@ export function clusterStatusOf(
   };
 }
 
+function isOutsider({ own, lockList }: ClusterSnapshot): boolean {
+  if (own.state !== 'Unread' || lockList.kind === 'complete') return false;
+  return lockList.cause === 'denied' && lockList.kinds.length === lockKinds.length;
+}
+
 function summaryOf(snapshot: ClusterSnapshot, assessment: ClusterAssessment): StatusReport['summary'] {
   const { own, objects, context } = snapshot;
-  const { rows, verdict, headline, tone, next, further, causes } = assessment;
+  const { rows, headline, tone, next, further, causes } = assessment;
   return {
     headline,
     tone,
@@ -241,6 +253,8 @@ function summaryOf(snapshot: ClusterSnapshot, assessment: ClusterAssessment): St
     further,
     causes,
     unread: unreadDataLines(unreadDataOf(snapshot)),
+    // The rows are then those of the context's namespace.
+    ownTeam: isOutsider(snapshot) ? (rows[0]?.namespace ?? 'TEAM') : null,
     invalidPolicies: describeInvalidPolicies(context.policies).map(
       ({ policy, message }) => `${policy} is invalid: ${message}`,
     ),
@@ -251,7 +265,7 @@ function summaryOf(snapshot: ClusterSnapshot, assessment: ClusterAssessment): St
     waitingLocks: rows.filter(
       (row) => !isExcludedNamespace(row.namespace) && waitsForStandIn(own.installation, row),
     ).length,
-    addOnOffer: verdict.isCertain && verdict.addOns.length > 0 ? addOnOffer(snapshot, rows) : [],
+    excluded: new Set(rows.filter((row) => isLeftToLocks(row, snapshot.ownNamespace)).map(describeLock)),
   };
 }
 

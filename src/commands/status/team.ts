@@ -1,43 +1,24 @@
 /** Formats the report of `lockwarden status -n TEAM` as text: the answer, the team's locks, and the next step. Pure. */
-import { describeLock } from '../../core/lock.ts';
 import { protectionStates } from '../../features/protection/protection.ts';
 import { protectionAnswerLabels } from '../../inspect/cluster/checks/answer.ts';
 import { worstGeneralProblem, worstOtherProblem } from '../../inspect/cluster/checks/assessment.ts';
 import { unreadDataLines } from '../../inspect/cluster/snapshot/limits.ts';
 import { shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import {
-  hasTrials,
-  type ClusterSnapshot,
-  type TakeoverTrial,
-  type Trials,
-} from '../../inspect/cluster/snapshot/snapshot.ts';
-import { Table, type Column } from '../../text/print/table.ts';
+import type { ClusterSnapshot } from '../../inspect/cluster/snapshot/snapshot.ts';
+import { Table } from '../../text/print/table.ts';
 import { createTextStyler, type TerminalLook } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised, countWithNoun, joinWords } from '../../text/print/words.ts';
 import { lockListingOf, type LockListing } from '../locks/lock-listing.ts';
-import { lockColumnsWith, lockKindSlashName, protectionColumn } from '../locks/locks-columns.ts';
+import { lockKindSlashName, locksTableColumns } from '../locks/locks-columns.ts';
 import type { ProtectionGap } from '../../features/protection/gaps.ts';
 import { setByRemark } from '../../inspect/cluster/checks/weakening-policies.ts';
 import { countLocksByState, locksNextStep, policyStep, theftLines } from '../locks/locks-summary.ts';
-import { lockoutLines, policyLines } from '../locks/locks-table.ts';
+import { lockoutLines, policyLines, teamLines } from '../locks/locks-table.ts';
 import { formatLockFindings } from '../output/finding-text.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 import type { StatusReport } from './report.ts';
 import { toneStyles } from './table.ts';
-
-const trialCells: Readonly<Record<TakeoverTrial['kind'], string>> = {
-  rejected: 'rejected',
-  unanswered: 'rejected without lockwarden',
-  warned: 'passes with a warning',
-  passed: 'passes',
-  vacant: 'not known: no live lease',
-  denied: 'not known',
-  unclear: 'not known',
-};
-
-const trialsCaveat =
-  'This comes from dry runs. They do not show whether a thief could free a lock first, whether the cluster exempts a candidate, or whether all candidates are rejected.';
 
 export function teamTable(
   snapshot: ClusterSnapshot,
@@ -48,9 +29,7 @@ export function teamTable(
   const paint = createTextStyler(colour);
   const listing = lockListingOf(snapshot, namespace);
   const { rows } = listing;
-  const trials = snapshot.team?.trials;
-  const columns = lockColumnsWith(trials === undefined ? protectionColumn : trialColumn(trials));
-  const table = new Table(columns, {
+  const table = new Table(locksTableColumns(listing), {
     colour,
     fit: { width, shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] },
   });
@@ -65,18 +44,11 @@ export function teamTable(
       ...formatLockFindings(findings, paint),
       ...(report.state === 'Running' ? theftLines(rows, lockKindSlashName, setBy) : []),
       ...policyLines(listing),
-      ...unreadLines(snapshot, report),
+      ...unreadDataLines(listing.shownLimits).map((line) => `${capitalised(printable(line))}.`),
+      ...teamLines(listing),
     ].join('\n'),
     printable(nextStep(listing, report)),
   ]);
-}
-
-function trialColumn({ takeovers }: Trials): Column<LockRow> {
-  const cellOf = (row: LockRow): string => {
-    const trial = takeovers.get(describeLock(row));
-    return trial === undefined ? 'not tried' : trialCells[trial.kind];
-  };
-  return ['EARLY TAKEOVER', cellOf];
 }
 
 /** Counts each lock once, unless a problem of lockwarden decides for all. */
@@ -109,24 +81,13 @@ function describeLocks(rows: readonly LockRow[], namespace: string, impliedState
   return `${locks}, ${joinWords(countLocksByState(rows).map(({ count, state }) => `${count} ${state}`))}`;
 }
 
-/** What was not read. A team is denied much by design, so only what limits the answer of the dry runs is named. */
-function unreadLines(snapshot: ClusterSnapshot, { summary }: StatusReport): readonly string[] {
-  const isTried = hasTrials(snapshot);
-  const unread = isTried ? unreadDataLines(snapshot.lockLimits) : summary.unread;
-  return [...unread.map((line) => `${capitalised(printable(line))}.`), ...(isTried ? [trialsCaveat] : [])];
-}
-
 function nextStep(listing: LockListing, { summary, protection }: StatusReport): string {
   const general = worstGeneralProblem(summary.causes);
   const ofNamespace = summary.causes.find(({ kind }) => kind === 'LocksUnread' || kind === 'NamespaceOpen');
   const cause = protection.isEnforced ? ofNamespace : (general ?? ofNamespace);
   const urgent =
     listing.lockedOut.length > 0 ? summary.causes[0] : (cause ?? worstOtherProblem(summary.causes));
-  // If the answer comes from dry runs, the gaps in a lock's protection are not known, and count as none.
-  const rows = listing.rows.map((row) => ({ ...row, gaps: row.gaps ?? [] }));
   // A general problem that is not urgent comes after what the team can correct itself.
   const hasOwnStep = policyStep(listing) !== null || listing.ignoredLabels.length > 0;
-  return (
-    urgent?.remedy ?? capitalised(locksNextStep({ ...listing, rows, cause: hasOwnStep ? null : general }))
-  );
+  return urgent?.remedy ?? capitalised(locksNextStep({ ...listing, cause: hasOwnStep ? null : general }));
 }

@@ -1,6 +1,6 @@
 /** Reads recent rejections from the read API of the replicas. All are asked, because each knows only its own. */
 import { readFile } from 'node:fs/promises';
-import { isKubeError, KubeError, nullOnErrorKind, redactUrlCredentials } from '../../kube-client/errors.ts';
+import { KubeError, nullOnErrorKind, redactUrlCredentials } from '../../kube-client/errors.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { openPortForward } from './port-forward.ts';
@@ -193,18 +193,17 @@ async function readTrust(session: LogSession): Promise<Trust> {
   return registered ?? (await readPublishedTrust(session));
 }
 
-async function readPublishedTrust({ client, options }: LogSession): Promise<Trust> {
+async function readPublishedTrust(session: LogSession): Promise<Trust> {
+  const { client, options } = session;
   const place = { ...configMaps, namespace: options.lockwardenNamespace, name: caConfigMapName };
-  const { 'ca.crt': ca, host } = (await get(client, place).catch(rethrowWithCaFile))?.data ?? {};
+  const published = await get(client, place).catch((error: unknown) => {
+    throw session.withEventsAdvice(error, ', or give --ca-file');
+  });
+  const { 'ca.crt': ca, host } = published?.data ?? {};
   if (ca !== undefined) return { ca, host };
   const advice = 'ask an administrator to add the component read-api, or give --ca-file';
   const what = `the ConfigMap \`${caConfigMapName}\` is missing in \`${place.namespace}\``;
   throw new LockwardenError('CertificateInvalid', `${what}: ${advice}`);
-}
-
-function rethrowWithCaFile(error: unknown): never {
-  if (!isKubeError(error, 'forbidden')) throw error;
-  throw new LockwardenError('PermissionMissing', `${error.message}, or give --ca-file`, { cause: error });
 }
 
 async function readRegistration({ client }: LogSession): Promise<Trust> {

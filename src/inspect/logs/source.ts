@@ -1,6 +1,9 @@
 /** What the readers of files, of pod logs and of the read API share. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { withAdviceIfForbidden } from '../../kube-client/errors.ts';
+import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
+import { eventsAdvice } from '../../text/print/events-advice.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { pods } from '../../kube-client/resources.ts';
@@ -83,7 +86,17 @@ export class LogSession {
 
   async replicaPods(signal: AbortSignal): Promise<readonly Pod[]> {
     const namespace = parseNamespace(this.options.lockwardenNamespace);
-    return listWithoutPaging(this.client, { ...pods, namespace, labelSelector: replicaSelector }, { signal });
+    const replicas = { ...pods, namespace, labelSelector: replicaSelector };
+    return listWithoutPaging(this.client, replicas, { signal }).catch((error: unknown) => {
+      throw this.withEventsAdvice(error);
+    });
+  }
+
+  /** Adds to an RBAC denial where a team sees its rejections without that permission. Other errors are returned as they are. */
+  withEventsAdvice(error: unknown, alternative = ''): unknown {
+    const ofContext = contextNamespace(this.config);
+    const team = this.options.namespace ?? (ofContext === 'default' ? 'TEAM' : ofContext);
+    return withAdviceIfForbidden(error, `${alternative}. Without that, ${eventsAdvice(team)}`);
   }
 
   close(): void {

@@ -145,13 +145,13 @@ it('all commands tell of a free lock whose candidate is rejected', async () => {
   cluster.objects.set(`${own}/configmaps/lockwarden-lockouts`, { data });
   expect((await commands.status('table')).text).toMatch(/^No leader: 2 locks/);
   expect((await commands.locks('table')).text).toMatch(
-    /^No leader: lease\/team\/orders has[^]*Next: add the ServiceAccount/,
+    /^No leader: lease\/team\/orders has[^]*Next: [^\n]*[Aa]dd the ServiceAccount/,
   );
   expect(JSON.parse((await commands.locks('json')).text)).toHaveProperty('locks.0.findings', [
     { code: 'no-candidate', message: 'it has no leader, and a recent attempt to take it was rejected' },
   ]);
   const { text } = await commands.explain('table');
-  expect(text).toContain('Problem (no-candidate): it has no leader, and a recent attempt');
+  expect(text).toMatch(/^lease\/team\/orders has no leader: /);
   expect(text.match(/rejects its candidate orders/g)).toHaveLength(1);
   expect(text).not.toContain('Nothing needs to be done');
 });
@@ -250,7 +250,7 @@ describe('the admin of one namespace', () => {
     };
   }
 
-  it('sees its locks, and one line about the missing permissions', async () => {
+  it('gets one line about what it cannot know', async () => {
     restrict();
     cluster.runElector('team');
     cluster.leases('team', { orders: { holder }, payments: { holder: 'p-0', renewedAgoMs: 60_000 } });
@@ -264,7 +264,7 @@ describe('the admin of one namespace', () => {
     };
     const texts = Object.entries(results).map(([name, { exitCode, text, errors }]) => {
       const all = text + (name === 'preflight' ? '' : errors);
-      expect(all.match(/`jane`/g), name).toHaveLength(1);
+      expect(all.match(/`jane`|Only an administrator|about the whole cluster/g), name).toHaveLength(1);
       return `$ lockwarden ${name}\n${all}[exit code ${exitCode}]\n`;
     });
     await expect(

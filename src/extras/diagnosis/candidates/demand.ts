@@ -4,6 +4,7 @@
  * INVARIANT: commands, Events and gauges all get this answer from `whyAbandoned`, and differ only in the facts that they have.
  */
 import { hasWorkloadMoved } from '../evidence/workloads.ts';
+import type { Lockout } from '../../../features/lockouts/lockout.ts';
 import type { DiagnosisFactOfKind as Fact } from '../evidence/evidence.ts';
 import type { FactIndex } from '../evidence/fact-index.ts';
 import { noKnownCandidate, type LockLoss } from '../../../symptoms/loss.ts';
@@ -13,6 +14,8 @@ import { guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
 const longVacancyMs = 86_400_000;
 /** LIMIT: a shorter term that its holder ends by itself was a task under a mutex. A leader keeps its lock for as long as it runs. */
 const taskMaxMs = 600_000;
+/** LIMIT: the kubelet's longest wait before it restarts a container in CrashLoopBackOff. */
+export const backOffMs = 300_000;
 /** LIMIT: more locks of one workload are not compared with the lost one. */
 const holdingsMax = 100;
 
@@ -27,7 +30,8 @@ interface Signs {
 
 /** Says in a clause why nobody needs the lock any more. Null if somebody wants to lead, or if nobody has looked for pods that might. */
 export function whyAbandoned(loss: LockLoss, facts: FactIndex, signs: Signs): string | null {
-  if (signs.isAskedFor) return null;
+  const candidates = facts('candidates', loss.lock).all;
+  if (signs.isAskedFor || candidates.some((each) => isRecentRejection(each, loss))) return null;
   const key = guessWorkloadKey(loss.pod) ?? '';
   const workload = `the workload ${key.slice(key.indexOf('/') + 1)}`;
   const other = facts('holds', key)
@@ -36,11 +40,23 @@ export function whyAbandoned(loss: LockLoss, facts: FactIndex, signs: Signs): st
   if (other) return `${workload} now holds ${other.lock} instead`;
   const gone = facts('gone', key).all.at(-1);
   if (gone) return `${workload} ${gone.isScaledDown ? 'is scaled to zero' : 'is gone'}`;
-  const pods = facts('candidates', loss.lock).all.at(-1);
+  const pods = candidates.findLast(({ isRejected }) => isRejected !== true);
   if (pods === undefined) return null;
   if (pods.count === 0) return key === '' ? noKnownCandidate : `${workload} has no pod that wants it`;
   const wasTask = loss.ending === 'released' && (loss.termMs ?? Infinity) < taskMaxMs;
   return wasTask && signs.wasUndisturbed ? 'its last holder has finished its work' : null;
+}
+
+/** The fact that lockwarden has rejected a candidate of a lock without a leader. */
+export function rejectedCandidateFact({
+  lock,
+  refusedAtMs,
+}: Pick<Lockout, 'lock' | 'refusedAtMs'>): Fact<'candidates'> {
+  return { kind: 'candidates', lock, atMs: refusedAtMs, count: 1, isRejected: true };
+}
+
+function isRecentRejection({ isRejected, atMs }: Fact<'candidates'>, loss: LockLoss): boolean {
+  return isRejected === true && atMs > Math.max(loss.atMs, (loss.vacantMs ?? 0) - backOffMs);
 }
 
 /** Whether the workload now uses the lock in `holding` instead of the lost one. It may also need both, as shards and sidecars do. */

@@ -7,7 +7,7 @@ import { isSecondPodRejection } from '../evidence/failure.ts';
 import { wasDelayedInServer } from '../evidence/meanwhile.ts';
 import { defaultGraceMs as graceMs, guessHolderPod, wasKilledBySignal } from '../evidence/pod-facts.ts';
 import { isUndated, roundingMs, simultaneousMs, usualDeadlineMs, usualLeaseMs } from '../evidence/timing.ts';
-import { whyAbandoned } from '../candidates/demand.ts';
+import { backOffMs, whyAbandoned } from '../candidates/demand.ts';
 import type { LockLoss } from '../../../symptoms/loss.ts';
 import { guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
 
@@ -94,8 +94,6 @@ const latencyMs = 750;
 const afterGraceMs = 15_000;
 /** LIMIT: the unnoticed difference between a node's clock, which dates containers, and the API server's, which dates writes. */
 const nodeSkewMs = 4_000;
-/** LIMIT: the kubelet's longest wait before it restarts a container in CrashLoopBackOff. */
-const backOffMs = 300_000;
 /**
  * LIMIT: a quiet cluster has a successful request only every few seconds. So the API server counts as working throughout a lease even if
  * the evidence has a hole this long, or comes this long after the lease.

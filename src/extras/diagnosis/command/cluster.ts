@@ -2,14 +2,13 @@
 import type { Pod } from '../../../kube-client/objects.ts';
 import { get } from '../../../kube-client/requests.ts';
 import { labelsOf } from '../../../kube-client/resource.ts';
-import { configMaps, namespaces } from '../../../kube-client/resources.ts';
+import { namespaces } from '../../../kube-client/resources.ts';
 import type { Labels } from '../../../policy/selector.ts';
 import { isMarkedAsTest } from '../../../policy/test-namespaces.ts';
 import { parseLockRef, describeLock, type LockRef } from '../../../core/lock.ts';
 import { lastRenewalStamp } from '../../../core/time/stamps.ts';
 import { withoutExpiredMarks } from '../../../webhook/policies/test-marks.ts';
-import { lockoutsConfigMapName } from '../../../webhook/replica/names.ts';
-import { readLockouts } from '../../../features/lockouts/lockout.ts';
+import { readCurrentLockouts } from '../../../inspect/cluster/reading/lockouts.ts';
 import { addLockEvidence } from '../../diagnosis/evidence/elections.ts';
 import { isCandidateFact, type DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { addLossEvidence } from '../../diagnosis/incidents/incident-record.ts';
@@ -144,7 +143,7 @@ export class ClusterEvidenceReader {
     await this.#warnIfForbidden('whether nodes report is not known', this.#readNodes());
     addRestartLosses(this.#evidence, this.holders, this.pods, (lock) => this.presentPods.get(lock) ?? null);
     await this.#warnIfForbidden('remedies have no command for the workload', this.#readWorkloads());
-    const demand = addCandidateFacts(this.#evidence.facts, this.#question.client, this.loader, this.losses());
+    const demand = addCandidateFacts(this.#evidence.facts, this.reading, this.loader, this.losses());
     await this.#warnIfForbidden(demandUnknownMessage, demand);
     for (const [lock, found] of this.loader.durationless.found)
       if (this.holders.has(lock))
@@ -253,11 +252,7 @@ export class ClusterEvidenceReader {
 
   /** Reads which candidates lockwarden keeps rejecting. A failure is ignored, because the candidates' logs show that too. */
   async #readLockouts(): Promise<void> {
-    const { client, ownNamespace } = this.#question;
-    const read = await nullOnKubeError(
-      get(client, { ...configMaps, namespace: ownNamespace, name: lockoutsConfigMapName }),
-    );
-    for (const each of readLockouts(read, this.nowMs))
+    for (const each of (await nullOnKubeError(readCurrentLockouts(this.reading, this.nowMs))) ?? [])
       (this.#evidence.lockouts ??= []).push(toObservedLockout(each, null));
   }
 

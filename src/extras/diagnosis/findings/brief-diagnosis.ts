@@ -80,7 +80,7 @@ export async function diagnoseBriefly(
   const read = async (key: string) =>
     [key, await nullOnKubeError(readPod(reading, key, evidence, nowMs))] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
-  await reading.attempt(demandUnknownMessage, addCandidateFacts(evidence.facts, client, loader, losses));
+  await reading.attempt(demandUnknownMessage, addCandidateFacts(evidence.facts, reading, loader, losses));
   return summarizeLosses(evidence, holders, pods, nowMs, agoMs);
 }
 

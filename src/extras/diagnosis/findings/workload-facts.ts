@@ -7,7 +7,9 @@ import { holdsFactFromState } from '../evidence/workloads.ts';
 import type { LockLoader } from '../../../inspect/cluster/reading/lock-loader.ts';
 import { currentHolderOf } from '../../../inspect/cluster/snapshot/pods/holder.ts';
 import { candidatesFact, isHeir } from '../candidates/heirs.ts';
-import { isLongVacant } from '../candidates/demand.ts';
+import { readRecentLockouts } from '../../../inspect/cluster/reading/lockouts.ts';
+import type { ReadScope } from '../../../inspect/cluster/reading/read.ts';
+import { isLongVacant, rejectedCandidateFact } from '../candidates/demand.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { namedHolderClues } from '../../../inspect/cluster/reading/holder-pods.ts';
 import { nullOnKubeError } from '../../../kube-client/errors.ts';
@@ -20,23 +22,27 @@ const readsMax = 30;
 /**
  * Adds facts on whether any pod still wants each lock that has no leader, and on which pods hold the other locks.
  *
- * @throws KubeError if a workload cannot be read, after adding all other facts
+ * @throws KubeError if lockouts cannot be read, or, after adding all other facts, if a workload cannot
  */
 export async function addCandidateFacts(
   facts: DiagnosisFact[],
-  client: KubeClient,
+  scope: ReadScope,
   loader: LockLoader,
   losses: readonly LockLoss[],
 ): Promise<void> {
+  const { client } = scope;
   const { index, workloads, error } = loader.pods;
+  const vacancies = losses.filter(({ next, vacantMs }) => next === null && vacantMs !== null);
+  // This comes first: without the facts below, no lock counts as abandoned.
+  const lockouts = vacancies.length === 0 ? [] : await readRecentLockouts(scope, loader.now().min);
+  for (const lockout of lockouts) facts.push(rejectedCandidateFact(lockout));
   const areCandidatesListed = ({ pod, holder }: LockLoss): boolean => {
     // A free lock without a known former holder may as well be in use as a mutex.
     if (pod === null) return holder !== null && error === null;
     return index.isListed(pod.split('/')[0] ?? '');
   };
   const byWorkload = Map.groupBy(workloads?.all() ?? [], ({ pod }) => guessWorkloadKey(pod) ?? pod);
-  const reads = losses
-    .filter(({ next, vacantMs }) => next === null && vacantMs !== null)
+  const reads = vacancies
     .filter((loss) => workloads !== null && areCandidatesListed(loss))
     .sort((a, b) => Number(b.pod !== null) - Number(a.pod !== null) || b.atMs - a.atMs)
     .map(async (loss, rank) => {

@@ -1,4 +1,5 @@
 /** Turns evidence into incidents. An incident reports one lost lock, with its cause, evidence and advice in words. Pure. */
+import { rejectedCandidateFact } from '../candidates/demand.ts';
 import { bypassAdvice } from '../../../features/bypasses/bypass.ts';
 import { adviceByCause, blockerOf, mayBeAuditGap } from '../remedies/advice.ts';
 import { lossesFromBypasses } from '../causes/bypassed-losses.ts';
@@ -91,7 +92,7 @@ export function diagnoseLockLosses(
   const pods = new KnownPods(evidence);
   const losses = mergeLosses(evidence);
   const facts = withoutLastTimeouts(evidence.facts, losses);
-  const index = indexFacts(facts);
+  const index = indexFacts([...facts, ...(found.lockouts ?? []).map(rejectedCandidateFact)]);
   const seen = losses.map((loss) => circumstancesOf(withLaterRejections(loss, index), index));
   const bypassed = lossesFromBypasses(facts, seen).map((loss) =>
     circumstancesOf(pods.completed(loss), index),

@@ -8,6 +8,7 @@ import {
   lockoutRemedy,
   type Lockout,
 } from '../../../features/lockouts/lockout.ts';
+import { accountOf } from '../../../core/holder/identity.ts';
 import { inlineStep } from '../../../text/print/advice.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { DiagnosisEvidence, ObservedLockout } from '../../diagnosis/evidence/evidence.ts';
@@ -19,7 +20,7 @@ import { evidenceLengthMax } from '../../../symptoms/loss.ts';
 export function toObservedLockout(lockout: Lockout, endedAtMs: number | null): ObservedLockout {
   const { lock, reason, requester, refusedAtMs, sinceMs = refusedAtMs, isReleasable = false } = lockout;
   const times = { renewedAtMs: lockout.renewedAtMs, sinceMs, refusedAtMs, endedAtMs };
-  return { lock, reason, isReleasable, candidate: requester, ...times };
+  return { lock, reason, isReleasable, candidate: accountOf(requester), ...times };
 }
 
 /**

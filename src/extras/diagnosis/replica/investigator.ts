@@ -10,10 +10,11 @@ import { Backoff } from '../../../runtime/backoff.ts';
 import { isTransientError, KubeError } from '../../../kube-client/errors.ts';
 import { Loop } from '../../../runtime/loop.ts';
 import type { Decision } from '../../../core/decision.ts';
-import { parseLockRef, describeLock, type LockWrite } from '../../../core/lock.ts';
+import { parseLockRef, describeLock, type LockRef, type LockWrite } from '../../../core/lock.ts';
 import { lockRecordOf } from '../../../core/time/stamps.ts';
 import { renewalPairOf, isSameRenewal, type ObservedStoredLock } from '../../../core/memory/stored.ts';
-import { replacesLock } from '../candidates/demand.ts';
+import { rejectsCandidate } from '../../../features/lockouts/lockout.ts';
+import { rejectedCandidateFact, replacesLock } from '../candidates/demand.ts';
 import { holdsFactFromState } from '../evidence/workloads.ts';
 import {
   causesOfLockLoss,
@@ -154,8 +155,21 @@ export class LockLossInvestigator extends Loop {
     trouble.rejections = [...trouble.rejections.slice(0, 2), ...facts];
   }
 
+  decided(write: LockWrite, decision: Decision): void {
+    this.#noteForeignEnd(write, decision);
+    if (rejectsCandidate(write, decision)) this.#noteCandidate(write.lock);
+  }
+
+  /** Remembers that a rejected candidate wants a lock without a leader. If the lock seemed abandoned, it is an outage from now on. */
+  #noteCandidate(lock: LockRef): void {
+    const open = this.#options.renewals.get(lock)?.trouble?.vacancy ?? null;
+    if (open === null) return;
+    open.rejectedAtMs = this.#options.nowMs();
+    if (this.#abandoned.delete(open)) this.#scheduleRecheck(open, true);
+  }
+
   /** Remembers an allowed release or deletion by somebody else than the holder, which may explain a later loss. */
-  decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
+  #noteForeignEnd({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
     const by = first === undefined ? null : foreignReleaserOf({ ...first, dryRun });
     if (by === null || before === null) return;
     const tracked = this.#options.renewals.get(lock);
@@ -379,6 +393,11 @@ export class LockLossInvestigator extends Loop {
       open.facts.find(({ kind }) => kind === 'candidates');
     const others = open.facts.filter(({ kind }) => kind !== 'candidates' && kind !== 'holds');
     open.facts = [...others, ...(found ? [found] : []), ...this.#replacementOf(open)];
+    if (this.#circumstancesOf(open).abandonment === null) return;
+    // Another replica may be the one that rejects its candidates.
+    const lockouts = await this.#orNull(this.#lookups.lockouts(this.#options.ownNamespace, signal));
+    const lockout = lockouts?.find(({ lock }) => lock === open.loss.lock);
+    if (lockout !== undefined) open.rejectedAtMs = lockout.refusedAtMs;
   }
 
   /** Confirms with a direct read that a lock has no leader, because a lagging watch makes healthy leaders look dead. */
@@ -395,11 +414,14 @@ export class LockLossInvestigator extends Loop {
     return true;
   }
 
-  #factsOf({ loss, facts, tracked }: LockLossInvestigation): readonly DiagnosisFact[] {
+  #factsOf({ loss, facts, tracked, rejectedAtMs }: LockLossInvestigation): readonly DiagnosisFact[] {
     const rejections = loss.next === null ? (tracked.trouble?.rejections ?? []) : [];
     return [
       ...facts,
       ...rejections,
+      ...(rejectedAtMs === undefined
+        ? []
+        : [rejectedCandidateFact({ lock: loss.lock, refusedAtMs: rejectedAtMs })]),
       ...this.#availability.facts(loss.atMs, loss.atMs + (loss.leaseMs ?? 0) + afterLeaseMs),
     ];
   }

@@ -11,7 +11,9 @@ import type { Pod } from '../../../kube-client/objects.ts';
 import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { watchPod, watchRunningPods, type PodWatch } from '../../../kube-client/pod-reports.ts';
 import { getOrThrow } from '../../../kube-client/requests.ts';
-import { leases, pods } from '../../../kube-client/resources.ts';
+import { configMaps, leases, pods } from '../../../kube-client/resources.ts';
+import { readLockouts, type Lockout } from '../../../features/lockouts/lockout.ts';
+import { lockoutsConfigMapName } from '../../../webhook/replica/names.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
 import type { DiagnosisFact, LockLoss } from '../../../symptoms/loss.ts';
 import { listedPodOf, namespacedPodName } from '../../../kube-client/pod-workloads.ts';
@@ -97,6 +99,12 @@ export class LossLookups {
     if (first === undefined) return candidatesFact(loss, 0, null);
     const only = others.length === 0 ? await this.#get(podPlaceOf(namespacedPodName(first)), signal) : null;
     return candidatesFact(loss, 1 + others.length, only);
+  }
+
+  /** Reads the lockouts that any replica reports. @throws KubeError */
+  async lockouts(namespace: string, signal: AbortSignal): Promise<readonly Lockout[]> {
+    const configMap = await this.#get({ ...configMaps, namespace, name: lockoutsConfigMapName }, signal);
+    return readLockouts(configMap, this.#options.nowMs());
   }
 
   /**

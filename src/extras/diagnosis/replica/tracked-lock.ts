@@ -94,6 +94,8 @@ export interface LockLossInvestigation {
   isConfirmed: boolean;
   /** Whether the lock counts in the metric of leaderless locks. Null until the loss is reported. */
   isOutage: boolean | null;
+  /** When any replica last rejected a candidate for the vacant lock. */
+  rejectedAtMs?: number;
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Tracks lockouts, logs them, and publishes them in a ConfigMap for the commands. Only the rejecting replica knows of a lockout, so each
- * replica writes its own key.
+ * Tracks lockouts, logs them, and publishes them in a ConfigMap and in Events for the commands. Only the rejecting replica knows of a
+ * lockout, so each replica writes its own key.
  */
 import { suspensionIn } from '../../../webhook/judge/suspension.ts';
 import type { Decision } from '../../../core/decision.ts';
@@ -18,8 +18,9 @@ import {
   rejectsCandidate,
   type Lockout,
 } from '../lockout.ts';
+import { lockedOutEvent, lockoutEndedEvent } from '../lockout-event.ts';
 import { setInLruMap } from '../../../general/lru.ts';
-import type { PickDependencies } from '../../../webhook/replica/context.ts';
+import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from '../../../webhook/replica/publisher.ts';
 
 /**
@@ -43,7 +44,8 @@ const sameWriteMs = 500;
  */
 const confirmMs = 2_000;
 
-type Options = ConfigMapPublisherOptions & PickDependencies<'controls' | 'memories' | 'metrics' | 'nowMs'>;
+type Options = ConfigMapPublisherOptions &
+  PickDependencies<'controls' | 'memories' | 'metrics' | 'nowMs'> & { readonly events: KubernetesEventSink };
 
 export class LockoutReporter extends ConfigMapPublisher<Options> {
   /** The current lockouts by lock, ordered by their last rejection, oldest first. */
@@ -151,21 +153,29 @@ export class LockoutReporter extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Logs new, lasting and ended lockouts. The log outlives the ConfigMap's record, so `lockwarden diagnose` can report the lockout later.
+   * Logs new, lasting and ended lockouts, and records an Event for each. The log outlives the ConfigMap's record, so `lockwarden diagnose`
+   * can report the lockout later.
    */
   #log(all: readonly Lockout[]): void {
-    const { logger } = this.options;
+    const { logger, events } = this.options;
     for (const [lock, last] of this.#logged) {
       // One that no longer alarms has not ended yet: its candidate may be slow to try again.
       if (this.#lockouts.get(lock)?.sinceMs === last.sinceMs) continue;
       this.#logged.delete(lock);
       logger.info({ ...last, endedAtMs: Math.round(this.options.nowMs()) }, lockoutEndMessage);
+      events.record(lockoutEndedEvent(last, this.#uidOf(lock)));
     }
     for (const each of all.slice(-publishedMax)) {
       const logged = this.#logged.get(each.lock);
       if (logged && each.refusedAtMs - logged.refusedAtMs < lockoutExpiryMs / 3) continue;
       this.#logged.set(each.lock, each);
       logger.warn({ ...each, command: 'lockwarden status' }, lockoutMessage);
+      events.record(lockedOutEvent(each, this.#uidOf(each.lock)));
     }
+  }
+
+  /** The uid of a lock. Empty if it does not exist. */
+  #uidOf(lock: string): string {
+    return this.options.memories.memoryOf(parseLockRef(lock)).stored?.state.uid ?? '';
   }
 }

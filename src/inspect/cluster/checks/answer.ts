@@ -9,6 +9,8 @@ export const protectionAnswerLabels: Readonly<Record<IsProtectedAnswer, string>>
   'not known': 'Protection is not known',
 };
 
+export const nothingToDo = 'Nothing needs to be done.';
+
 export interface ProblemDetails {
   /** Whether the cluster is protected if this is its worst problem. Null if it lets no theft pass. */
   readonly answer: Exclude<IsProtectedAnswer, 'yes'> | null;

@@ -2,7 +2,7 @@
 import { formatTimeSpan } from '../../../core/time/span.ts';
 import type { ProtectionCounts } from '../../../features/protection/protection.ts';
 import { capitalised, countWithNoun, uncapitalised } from '../../../text/print/words.ts';
-import { protectionAnswerLabels, type IsProtectedAnswer } from './answer.ts';
+import { nothingToDo, protectionAnswerLabels, type IsProtectedAnswer } from './answer.ts';
 import {
   clusterProblemsOf,
   outageKinds,
@@ -12,7 +12,7 @@ import {
 } from './causes.ts';
 import { lockedOutLocksIn, type LockedOutLock } from './lockouts.ts';
 import { isEnforcementKnown } from '../rows/claims.ts';
-import { rowProblemsOf, lockRowsOf, type LockRow } from '../rows/lock-rows.ts';
+import { isLeftToLocks, rowProblemsOf, lockRowsOf, type LockRow } from '../rows/lock-rows.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { surveyLocks, type LockSurvey } from './survey.ts';
 
@@ -107,7 +107,7 @@ function nextSteps(
   [worst, ...others]: readonly ClusterProblem[],
   notable: ClusterProblem | undefined,
 ): Pick<ClusterAssessment, 'next' | 'further'> {
-  if (worst === undefined) return { next: 'Nothing needs to be done.', further: null };
+  if (worst === undefined) return { next: nothingToDo, further: null };
   if (notable !== undefined && isLasting(worst)) return { next: notable.remedy, further: worst.remedy };
   // The remedy for a lock without a leader does not repair lockwarden, so that needs a second step.
   const outage = others.find(({ kind, answer }) => outageKinds.includes(kind) && answer !== 'not known');
@@ -126,7 +126,10 @@ const graveKinds = ['Stranded', 'LockedOut', 'Terminating', 'SharedIdentity'] as
  * Words the headline of a protected cluster. It counts the unprotected locks and those with problems, so that the lines below it in
  * `status` do not contradict it.
  */
-function protectedSentence({ survey, rows }: ProblemInputs, notable: ClusterProblem | undefined): string {
+function protectedSentence(
+  { snapshot, survey, rows }: ProblemInputs,
+  notable: ClusterProblem | undefined,
+): string {
   const { locks, leftOut, addOns, olderLocks = [], leaseless } = survey;
   const does =
     locks.Enforcing === 0
@@ -134,7 +137,8 @@ function protectedSentence({ survey, rows }: ProblemInputs, notable: ClusterProb
       : `protects ${countWithNoun(locks.Enforcing, 'lock')} against theft`;
   const others = [...Object.values(leaseless), leftOut.AuditOnly, leftOut.WarningOnly];
   const unprotected = others.reduce((sum, each) => sum + each, addOns.length + olderLocks.length);
-  const troubled = notable === undefined ? rows.filter((row) => rowProblemsOf(row).length > 0).length : 0;
+  const shown = rows.filter((row) => !isLeftToLocks(row, snapshot.ownNamespace));
+  const troubled = notable === undefined ? shown.filter((row) => rowProblemsOf(row).length > 0).length : 0;
   return [
     `${protectionAnswerLabels.yes}: lockwarden ${does}.`,
     unprotected > 0 && `It does not protect ${countWithNoun(unprotected, 'other lock')}.`,

@@ -40,7 +40,7 @@ import { otherWriter } from './other-writer.ts';
 import { describeStep, stepToEnforce } from './enforce-step.ts';
 import { policyProblemsIn, invalidPoliciesIn } from './policy-problems.ts';
 import { isEnforcementKnown } from '../rows/claims.ts';
-import { isAbandonedLock, rowProblemsOf, type LockRow } from '../rows/lock-rows.ts';
+import { isAbandonedLock, isLeftToLocks, rowProblemsOf, type LockRow } from '../rows/lock-rows.ts';
 import { isDueToOwnOutage } from '../rows/row-findings.ts';
 import { firstReadFailure, hasTrials, type ClusterSnapshot } from '../snapshot/snapshot.ts';
 import { findStandInDamage, restoreRemedy } from './stand-in-damage.ts';
@@ -550,7 +550,8 @@ function mostUrgentChore({ snapshot, rows, survey, hasCertificateFindings }: Pro
   const { own, context, ownNamespace } = snapshot;
   const [policy] = invalidPoliciesIn(context.policies);
   const [fence] = context.invalidFences ?? [];
-  const hasProblems = rows.some((row) =>
+  const shown = rows.filter((row) => !isLeftToLocks(row, ownNamespace));
+  const hasProblems = shown.some((row) =>
     rowProblemsOf(row).some(({ code }) => !isDueToOwnOutage(code, row, ownNamespace)),
   );
   const remedy = [
@@ -567,7 +568,7 @@ function mostUrgentChore({ snapshot, rows, survey, hasCertificateFindings }: Pro
       `To protect a ConfigMap or Endpoints lock, ${leasesOnlyRemedy}.`,
     survey.addOns.length > 0 &&
       `To protect the add-ons too, see: ${shellStep`lockwarden locks -n ${addOnNamespace}`}`,
-    rows.some(isAbandonedLock) &&
+    shown.some(isAbandonedLock) &&
       `To see whether a pod fails to take an abandoned lock: ${shellStep`lockwarden diagnose -A`}`,
   ].find((each) => each !== false);
   if (remedy === undefined) return null;

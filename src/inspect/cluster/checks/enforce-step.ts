@@ -3,7 +3,7 @@
  * such as Helm, Argo CD or Flux. The step must change it there too, or the next apply would undo it. Pure.
  */
 import type { Enforcement } from '../../../core/reasons.ts';
-import type { Owner } from '../../../kube-client/owner.ts';
+import { argoName, type Owner } from '../../../kube-client/owner.ts';
 import { enforcementLabel } from '../../../policy/built-in.ts';
 import { shellStep } from '../../../text/print/advice.ts';
 import type { LabelSource, SavedManifests } from '../snapshot/mode-source.ts';
@@ -39,24 +39,35 @@ export function commandToEnforce(ownNamespace: string): string {
 }
 
 /** The edit that removes the replicas' flag. @param tool the tool that sets it, if one does */
-function editOfFlag(tool: Owner | null): string {
-  return tool === null
-    ? 'start the replicas without --enforcement (the Helm value auditOnly)'
-    : `remove --enforcement (the Helm value auditOnly) from ${tool.source}`;
+function editOfFlag(tool: Owner | null, flag: Enforcement): string {
+  if (tool === null) return 'start the replicas without --enforcement';
+  // In a namespace that it has not created, the chart turns `auditOnly` into this flag.
+  const isFromValue = flag === 'Audit' && (tool.hasChart || tool.name === argoName);
+  return isFromValue ? editOfValues(tool) : `remove --enforcement from ${tool.source}`;
+}
+
+function editOfValues(tool: Owner): string {
+  return `set auditOnly to false in ${tool.source}`;
 }
 
 function editOfLabel(tool: Owner): string {
-  return `remove the label ${enforcementLabel} (the component audit-only, or the Helm value auditOnly) from ${tool.source}`;
+  if (tool.hasChart) return editOfValues(tool);
+  const inManifests = `remove the component audit-only, or the label ${enforcementLabel}`;
+  // Nothing in the cluster shows whether Argo CD has rendered the chart.
+  return tool.name === argoName
+    ? `${editOfValues(tool)} (without the chart, ${inManifests})`
+    : `${inManifests}, from ${tool.source}`;
 }
 
 /** The step that removes the enforcement label, if no tool has set it. @param flag the replicas' `--enforcement`, which then decides */
 export function stepForLabel(source: LabelSource, flag: Enforcement, ownNamespace: string): EnforceStep {
   const command = commandToEnforce(ownNamespace);
   const tool = source.kind === 'override' ? source.tool : null;
-  const edits = flag === 'Deny' ? [] : [editOfFlag(tool)];
+  const edits = flag === 'Deny' ? [] : [editOfFlag(tool, flag)];
   if (source.kind === 'cluster') return { edits, command };
   if (source.kind === 'override') {
-    if (source.labelInSource === 'present') return { edits: [...edits, editOfLabel(source.tool)], command };
+    if (source.labelInSource === 'present')
+      return { edits: [...new Set([...edits, editOfLabel(source.tool)])], command };
     if (edits.length > 0) return { edits, command };
     return { note: describeOverride(source), edits, command };
   }
@@ -84,19 +95,20 @@ function describeOverride({ tool, labelInSource }: Extract<LabelSource, { kind: 
 
 /** The edit that makes the default enforce, as a clause, if a tool sets the mode. Null if no tool does. */
 export function defaultRemedyInSource(
-  { store, defaultOwner = null }: Omit<LoadedPolicies, 'errors'>,
+  { store, defaultOwner = null, enforcementFlag = 'Deny' }: Omit<LoadedPolicies, 'errors'>,
   ownNamespace: string,
 ): string | null {
   if (defaultOwner === null) return null;
   return enforcementLabel in store.labelsOf(ownNamespace)
     ? editOfLabel(defaultOwner)
-    : editOfFlag(defaultOwner);
+    : editOfFlag(defaultOwner, enforcementFlag);
 }
 
 export function stepToEnforce(policies: Omit<LoadedPolicies, 'errors'>, ownNamespace: string): EnforceStep {
   const inSource = defaultRemedyInSource(policies, ownNamespace);
   if (inSource !== null) return { edits: [inSource] };
   const { store, labelSource, enforcementFlag = 'Deny' } = policies;
-  if (!(enforcementLabel in store.labelsOf(ownNamespace))) return { edits: [editOfFlag(null)] };
+  if (!(enforcementLabel in store.labelsOf(ownNamespace)))
+    return { edits: [editOfFlag(null, enforcementFlag)] };
   return stepForLabel(labelSource ?? { kind: 'cluster' }, enforcementFlag, ownNamespace);
 }

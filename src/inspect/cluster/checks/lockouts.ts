@@ -1,6 +1,6 @@
 /** Finds the locks that have no leader because lockwarden rejects their candidates. Pure. */
 import { parseLockRef, describeLock } from '../../../core/lock.ts';
-import { describeLockoutOrigin, lockoutRemedy, type Lockout } from '../../../features/lockouts/lockout.ts';
+import { describeLockout, lockoutRemedy, type Lockout } from '../../../features/lockouts/lockout.ts';
 import { shellStep } from '../../../text/print/advice.ts';
 import { strandedIn, strandedRemedy } from './lost-namespace.ts';
 import { currentLockoutsIn, isClosedToCandidates } from '../rows/claims.ts';
@@ -29,7 +29,7 @@ export function lockedOutLocksIn(
     .filter((each) => !wasRenewedSince(each, live.get(each.lock), nowMs))
     .map((each) => ({
       lock: each.lock,
-      message: `lockwarden rejects its candidate ${each.requester} (${each.reason}, ${each.policy})${describeLockoutOrigin(each)}`,
+      message: describeLockout(each),
       remedy: lockoutRemedy(each),
     }));
   // Changing the policy may not help, because only a running replica applies the change.

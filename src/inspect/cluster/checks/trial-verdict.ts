@@ -7,8 +7,8 @@ import { causesInLock, describeGap } from '../../../features/protection/gaps.ts'
 import { protectionWhileCalled } from '../../../features/protection/protection.ts';
 import { inlineStep } from '../../../text/print/advice.ts';
 import { printable } from '../../../text/print/text.ts';
-import { countWithNoun, joinWords } from '../../../text/print/words.ts';
-import { limiting, type Found } from './answer.ts';
+import { joinWords } from '../../../text/print/words.ts';
+import { limiting, nothingToDo, type Found } from './answer.ts';
 import { theftTargetIn } from '../rows/claims.ts';
 import { isAbandonedLock, type LockRow } from '../rows/lock-rows.ts';
 import type { ClusterSnapshot, TakeoverTrial, Trials } from '../snapshot/snapshot.ts';
@@ -63,9 +63,13 @@ export function failedTrials(snapshot: ClusterSnapshot, rows: readonly LockRow[]
 export function rejectedTrials(snapshot: ClusterSnapshot, rows: readonly LockRow[]): Found {
   const evidence = evidenceIn(snapshot, rows);
   if (evidence === null || failedTrials(snapshot, rows) !== null) return null;
-  const locks = `${countWithNoun(evidence.tried.length, 'lock')} of ${evidence.namespace}`;
-  const why = `lockwarden rejects an early takeover of ${locks}`;
-  return { answer: 'not known', headline: `Enforced: ${why}.`, why, remedy: askAdministrator };
+  const why = `lockwarden rejects an early takeover of ${describeTried(evidence.tried, evidence.namespace)}`;
+  return { answer: 'not known', headline: `Enforced: ${why}.`, why, remedy: nothingToDo };
+}
+
+function describeTried([first, ...others]: readonly TriedLock[], namespace: string): string {
+  if (first !== undefined && others.length === 0) return describeLock(first.row);
+  return `${others.length + 1} locks of ${namespace}`;
 }
 
 function evidenceIn(snapshot: ClusterSnapshot, rows: readonly LockRow[]): Evidence | null {
@@ -98,7 +102,7 @@ function passedTakeovers({ namespace, webhook, tried }: Evidence): Found {
   if (open.length === 0) return null;
   const answer = tried.some(({ trial }) => trial.kind === 'rejected') ? 'partly' : 'no';
   return {
-    ...limiting(answer, `${countWithNoun(open.length, 'lock')} of ${namespace} can be stolen`),
+    ...limiting(answer, `${describeTried(open, namespace)} can be stolen`),
     remedy:
       webhook === 'works'
         ? 'An administrator may have chosen this, as during an incident. Ask one before you set `enforcement: Deny` in a LockPolicy.'

@@ -38,6 +38,7 @@ import { failuresInWarnings } from '../../../webhook/replica/stored-failures.ts'
 import { heartbeatLocation, readIfPermitted, deploymentPlace } from './installation.ts';
 import { ownBindingLocation, findInstallationConflict, findRemains } from './own-namespace.ts';
 import { readClusterSuspension, readNamespaceSuspensions } from './suspensions.ts';
+import { readLockoutsInEvents } from './lockouts.ts';
 import { listReplicaPods } from './read.ts';
 import { readWebhookConfiguration } from './read-webhook.ts';
 import type { ClusterReader } from './cluster-reader.ts';
@@ -89,6 +90,10 @@ export async function readHealthObjects(
     ...reported,
     ...failuresInWarnings(canaryWarnings),
   ]);
+  const lockoutsInEvents =
+    objects.lockouts.kind === 'unread'
+      ? await nullOnKubeError(readLockoutsInEvents(reading, reading.time().dateMs))
+      : null;
   const heartbeat = await reading.object('the last proof cannot be read', heartbeatLocation(namespace));
   const isLost =
     objects.namespaceObject.kind !== 'unread' &&
@@ -97,6 +102,7 @@ export async function readHealthObjects(
   const found = {
     components,
     heartbeat,
+    lockoutsInEvents,
     remains,
     canaryWarnings,
     apiServerCheck,
@@ -149,6 +155,7 @@ export function markHealthUnread(last: HealthObjects, error: KubeError): HealthO
     standIn: [unread],
     roster: unread,
     lockouts: unread,
+    lockoutsInEvents: null,
     bypasses: unread,
     heartbeat: unread,
     canary: null,

@@ -20,7 +20,9 @@ import type { PolicyStore } from '../../../policy/store.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { missingDateHeaderError } from './installation.ts';
 import { rejecterOf } from '../checks/rejecter.ts';
-import type { TakeoverTrial, Trials } from '../snapshot/snapshot.ts';
+import { needsTrial } from '../checks/trial-verdict.ts';
+import { lockRowOf, lockRowsOf } from '../rows/lock-rows.ts';
+import type { ClusterSnapshot, TakeoverTrial, Trials } from '../snapshot/snapshot.ts';
 
 const query = { dryRun: 'All', fieldManager: identity };
 
@@ -30,11 +32,44 @@ const batchSize = 10;
 const attemptsMax = 4;
 
 /**
- * Tries an early takeover of each lock.
+ * Adds a team's dry runs to a snapshot, if the user may not read what the protection depends on.
  *
+ * @param only the lock to try, for a command about one
  * @throws KubeError only if the API server does not send its time
  */
-export async function runTrials(
+export async function withTrials(
+  client: KubeClient,
+  snapshot: ClusterSnapshot,
+  only?: LockRef,
+): Promise<ClusterSnapshot> {
+  const { team, own, context } = snapshot;
+  if (team === undefined || own.doubt?.kind !== 'Denied') return snapshot;
+  const rows = only === undefined ? lockRowsOf(snapshot) : [lockRowOf(snapshot, only)];
+  const locks = rows.filter((row) => row !== null).filter(needsTrial);
+  const trials = await runTrials(client, team.namespace, locks, context.policies.store);
+  return { ...snapshot, team: { ...team, trials } };
+}
+
+/**
+ * Like `withTrials`, for a command that need not be a team's. A user who may not write the locks, such as a CI job with a role of its own,
+ * learns more from the list of missing permissions, and so gets the snapshot as it is.
+ */
+export async function withTrialsIfPermitted(
+  client: KubeClient,
+  snapshot: ClusterSnapshot,
+  namespace: string | null,
+  only?: LockRef,
+): Promise<ClusterSnapshot> {
+  if (namespace === null || namespace === snapshot.ownNamespace) return snapshot;
+  const tried = await withTrials(client, { ...snapshot, team: { namespace } }, only);
+  const takeovers = tried.team?.trials?.takeovers;
+  return takeovers === undefined || takeovers.values().some(({ kind }) => kind === 'denied')
+    ? snapshot
+    : tried;
+}
+
+/** Tries an early takeover of each lock. */
+async function runTrials(
   client: KubeClient,
   namespace: string,
   locks: readonly LockRef[],

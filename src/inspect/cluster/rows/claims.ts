@@ -14,6 +14,7 @@ import {
   type Protection,
 } from '../../../features/protection/protection.ts';
 import { theftMethodsFor, type TheftTarget } from '../../../features/protection/thefts.ts';
+import { foundOrNull } from '../snapshot/object-read.ts';
 import type { ClusterSnapshot } from '../snapshot/snapshot.ts';
 
 /** Gathers what the protection of one lock depends on: its state, its holder and the time. */
@@ -82,12 +83,10 @@ export function isClosedToCandidates(snapshot: ClusterSnapshot, lock: LockRef): 
 }
 
 /** The candidates that replicas keep rejecting. Their reports count only where lockwarden can reject anybody. */
-export function currentLockoutsIn({
-  objects: { lockouts, nowMs },
-  own: { installation },
-}: ClusterSnapshot): readonly Lockout[] {
-  if (lockouts.kind !== 'found' || installation.webhook !== 'called') return [];
-  return readLockouts(lockouts.object, nowMs).filter(
-    ({ lock }) => !isSuspendedIn(installation, parseLockRef(lock).namespace),
-  );
+export function currentLockoutsIn({ objects, own }: ClusterSnapshot): readonly Lockout[] {
+  const { installation, obstacle } = own;
+  // A team cannot see whether the webhook is called. The recent rejections show that it is.
+  if (installation.webhook !== 'called' && obstacle?.kind !== 'Unread') return [];
+  const reported = objects.lockoutsInEvents ?? readLockouts(foundOrNull(objects.lockouts), objects.nowMs);
+  return reported.filter(({ lock }) => !isSuspendedIn(installation, parseLockRef(lock).namespace));
 }

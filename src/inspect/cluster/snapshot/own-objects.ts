@@ -12,6 +12,7 @@ import type {
 } from '../../../kube-client/objects.ts';
 import type { AdmissionObject } from '../../../webhook/registration/admission-paths.ts';
 import type { ReplicaTaskFailure } from '../../../webhook/replica/tasks.ts';
+import type { Lockout } from '../../../features/lockouts/lockout.ts';
 import type { Confinement } from '../../../features/stand-in/confinement.ts';
 import type { CanaryCheckFailure } from '../../../webhook/canary/canary-outcome.ts';
 import type { UnreadData } from './limits.ts';
@@ -91,6 +92,8 @@ export interface HealthObjects {
   /** The declared components. Null if they are not known. They are read only if a replica cannot watch ConfigMaps or Endpoints. */
   readonly components?: readonly string[] | null;
   readonly lockouts: ObjectRead<ConfigMap>;
+  /** The current lockouts as Events show them. They are read only if `lockouts` could not be, and null if that has failed too. */
+  readonly lockoutsInEvents?: readonly Lockout[] | null;
   readonly bypasses: ObjectRead<ConfigMap>;
   readonly heartbeat: ObjectRead<Lease>;
   readonly installations: InstallationConflict | null;

@@ -21,16 +21,10 @@ describe('explain', () => {
       '\nFences: lockfence/team/operator (Deny).\n',
       { fences, namespace: 'kube-system' },
     ],
-    ['says that the stand-in covers an outage', 'While lockwarden is down, the stand-in rejects', {}],
     [
       'is unsure in the last second of a lease',
       '\nA replica that has seen the last renewal may know better',
       { afterMs: 14_500 },
-    ],
-    [
-      'says that a policy fails closed in an outage',
-      'While lockwarden is down, a policy fails closed',
-      { whileDown: 'Closed' },
     ],
     [
       'warns if nothing covers an outage',
@@ -47,13 +41,6 @@ describe('explain', () => {
         rejectsAtOnce: false,
       },
     ],
-    [
-      'says that some thefts fail in an outage without the stand-in',
-      'although no stand-in covers the lock',
-      { whileDown: 'Nothing', rejectsAtOnce: true },
-    ],
-    ['says that the stand-in checks releases', 'it also rejects a release that is', { checksReleases: true }],
-    ['says that releases pass otherwise', 'A release or a deletion passes.', { checksReleases: false }],
     ['says why a record is unreadable', 'Its record cannot be read (it is not JSON)', { state: unreadable }],
     [
       'advises a forced release for a lock that a stranger deleted',
@@ -89,6 +76,25 @@ describe('explain', () => {
     expect(renderExplanation(explained([], situation), 'table')).toContain(text),
   );
 
+  it.each<[string, string, Situation]>([
+    ['says that the stand-in covers an outage', 'While lockwarden is down, the stand-in rejects', {}],
+    [
+      'says that a policy fails closed in an outage',
+      'While lockwarden is down, a policy fails closed',
+      { whileDown: 'Closed' },
+    ],
+    [
+      'says that some thefts fail in an outage without the stand-in',
+      'although no stand-in covers the lock',
+      { whileDown: 'Nothing', rejectsAtOnce: true },
+    ],
+    ['says that the stand-in checks releases', 'it also rejects a release that is', { checksReleases: true }],
+    ['says that releases pass otherwise', 'A release or a deletion passes.', { checksReleases: false }],
+  ])('%s, but only with -o wide', (_, text, situation) => {
+    expect(renderExplanation(explained([], situation), 'wide')).toContain(text);
+    expect(renderExplanation(explained([], situation), 'table')).not.toMatch(/is down|stand-in|died/);
+  });
+
   it.each<[string, RegExp | string, Situation]>([
     ['mentions no fences if there are none', 'Fences', {}],
     ['has no doubt about an expired lease', 'may know better', { afterMs: 20_000 }],
@@ -119,9 +125,8 @@ describe('explain', () => {
 
   it('says what would happen if the holder died now', () => {
     const policy = local('team', 'fast', { deadHolder: { action: 'Record' } });
-    const [waits, records] = [[], [policy]].map((policies) =>
-      renderExplanation(explained(policies), 'table'),
-    );
+    const [waits, records] = [[], [policy]].map((policies) => renderExplanation(explained(policies), 'wide'));
+    expect(renderExplanation(explained([policy]), 'table')).not.toContain('If its holder died');
     expect(waits).toContain('If its holder died now, its lease expires: no policy releases it early.');
     expect(records).toContain('the log says when the lock could have been released');
   });

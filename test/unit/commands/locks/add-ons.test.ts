@@ -70,7 +70,7 @@ async function applyAdvice(): Promise<readonly string[]> {
   return (await data()).locks.filter(({ guarded }) => guarded).map(({ name }) => name);
 }
 
-it('status names them, and still ends with 0', async () => {
+it('status counts them, leaves the rest to `locks`, and still ends with 0', async () => {
   const options = {
     namespace: ownNamespace,
     output: 'table',
@@ -80,64 +80,9 @@ it('status names them, and still ends with 0', async () => {
   } as const;
   const { text, exitCode } = await resultOf((io) => runStatusCommand({ kubeconfig, ...options }, io));
   expect(text).toMatch(/^Protected: .* It does not protect \d other locks?\.\n/);
-  expect(text).toMatch(/2 of add-ons excluded .*: issuer, scaler\n +6 excluded on purpose/);
+  expect(text).not.toMatch(/excluded|issuer|scaler/);
   expect(text).toMatch(/lockwarden locks -n kube-system\n$/);
   expect(exitCode).toBe(0);
-});
-
-describe('status offers the component', () => {
-  async function status(): Promise<string> {
-    const options = {
-      namespace: ownNamespace,
-      output: 'table',
-      wait: false,
-      enforcing: false,
-      timeout: '1m',
-    } as const;
-    return (await resultOf((io) => runStatusCommand({ kubeconfig, ...options }, io))).text;
-  }
-
-  it('only if it sees an add-on', async () => {
-    expect(await status()).toContain('`lockwarden install --component add-ons`');
-    store([]);
-    expect(await status()).not.toContain('component');
-  });
-
-  it('as a value if Helm manages lockwarden', async () => {
-    const metadata = { ...metadataOf('lockwarden'), annotations: { 'meta.helm.sh/release-name': 'guard' } };
-    cluster.objects.set(ownWebhookConfigurationApiPath, {
-      ...cluster.objects.get(ownWebhookConfigurationApiPath),
-      metadata,
-    });
-    const text = await status();
-    expect(text).toContain('the Helm value addOns');
-    expect(text).not.toContain('lockwarden install');
-  });
-
-  it('unless somebody has taken the locks out of its policy', async () => {
-    const spec = { match: { namespaces: ['kube-system'], names: ['another'] } };
-    cluster.lists.set(policies, [{ metadata: metadataOf('add-ons'), spec }]);
-    const text = await status();
-    expect(text).toContain('2 of add-ons excluded');
-    expect(text).not.toContain('component');
-  });
-
-  it('unless it would reject Camel', async () => {
-    for (const path of ['namespaces/kube-system/leases', 'leases'].map(
-      (end) => `/apis/coordination.k8s.io/v1/${end}`,
-    )) {
-      const metadata = { ...metadataOf('scaler'), namespace: 'kube-system', labels: { provider: 'camel' } };
-      cluster.lists.set(
-        path,
-        cluster.lists
-          .get(path)
-          .map((each) => (textAt(each, 'metadata', 'name') === 'scaler' ? { ...each, metadata } : each)),
-      );
-    }
-    const text = await status();
-    expect(text).toContain('1 of an add-on excluded');
-    expect(text).not.toContain('component');
-  });
 });
 
 describe('under a policy that only observes kube-system', () => {

@@ -196,7 +196,7 @@ describe('lockwarden locks', () => {
     expect(exitCode).toBe(0);
     expect(text).toMatch(/lease\/orders .* \(\?\) /);
     expect(errors).toMatch(
-      /^lockwarden: not everything is known: `eve` may not read configmaps or pods in `team`, .*\n$/,
+      /^lockwarden: not everything is known: `eve` may not read configmaps or pods in `team`\n$/,
     );
     const { limits } = JSON.parse((await run({ output: 'json' })).text) as { limits: string[] };
     for (const each of [
@@ -350,11 +350,11 @@ describe('lockwarden locks --watch', () => {
   });
 
   it('reports what it may not watch, also with JSON output', async () => {
-    cluster.forbidden.add('/api/v1/namespaces');
+    cluster.forbidden.add('/api/v1/namespaces/team/events');
     cluster.unwatchable.add('/api/v1/namespaces/team/endpoints');
     const { io, until, end } = await watch({ output: 'json' }, 3);
     await until(() => io.errors.includes('may not watch endpoints in the namespace `team`'));
-    expect(io.errors).toContain('may not list namespaces');
+    expect(io.errors).toContain('may not list events');
     await end();
   });
 

@@ -63,7 +63,7 @@ describe('locks without lease semantics', () => {
     expect(exitCode).toBe(0);
     await expect(text).toMatchFileSnapshot('../snapshots/locks-without-a-lease.txt');
     expect(await statusText()).toMatch(/^Protected: .* It does not protect 5 other locks\.\n/);
-    expect(await statusText()).toMatch(/^Locks +5 without a lease, .*\n +1 excluded on purpose/m);
+    expect(await statusText()).toMatch(/^Locks +5 without a lease, .*\nWebhook/m);
   });
 
   it.each([

@@ -1,5 +1,9 @@
 /** `status -n TEAM` with and without the permission to read lockwarden's objects, and what `status` claims about data that it could not read. */
 import { beforeEach, describe, expect, it } from 'vitest';
+import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
+import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
+import { lockedOutEvent, lockoutEndedEvent } from '../../../../src/features/lockouts/lockout-event.ts';
+import type { EventContent } from '../../../../src/kube-client/event.ts';
 import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
 import { describeLock, type LockRef } from '../../../../src/core/lock.ts';
 import { listAt, type JsonObject } from '../../../../src/general/json.ts';
@@ -151,10 +155,107 @@ describe('a team that may read only its namespace', () => {
     ]);
   }
 
-  it('is sent to an administrator for what dry runs cannot show', async () => {
-    const { answer, text } = await status({ wait: true });
-    expect(answer).toBe('0 Enforced: lockwarden rejects an early takeover of 1 lock of team.');
-    expect(text.trimEnd().split('\n').at(-1)).toBe('To know more, ask an administrator to run this command.');
+  /** What `status -n`, `locks` and `explain` print, with their warnings. */
+  async function answers(): Promise<readonly string[]> {
+    const common = {
+      kubeconfig,
+      namespace: 'team',
+      lockwardenNamespace: ownNamespace,
+      output: 'table',
+    } as const;
+    const results = [
+      await status(),
+      await resultOf((io) =>
+        runLocksCommand({ ...common, sortBy: 'name', allNamespaces: false, watch: false }, io),
+      ),
+      await resultOf((io) => runExplainCommand({ ...common, lock: 'lease/orders' }, io)),
+    ];
+    return results.map(({ text, errors }) => text + errors);
+  }
+
+  it('gets one answer from all three commands, one line about what it cannot know, and the way to its rejections', async () => {
+    expect((await status({ wait: true })).exitCode).toBe(0);
+    for (const text of await answers()) {
+      expect(text).toMatch(/^Enforced: lockwarden rejects an early takeover of lease\/team\/orders\.\n/);
+      expect(text.match(/administrator|not known|may not read|not checked/gi)).toEqual(['administrator']);
+      expect(text).toContain('kubectl events -n team\n');
+      expect(text).toMatch(/nothing needs to be done\.\n$/i);
+    }
+  });
+
+  it('hears from all three commands that a takeover passes', async () => {
+    cluster.onWrite = (asked) =>
+      asked.method === 'PATCH' ? asked.reply(200, {}) : asked.reply(403, rejection);
+    for (const text of await answers())
+      expect(text).toMatch(/^Not protected: lease\/team\/orders can be stolen\.\n/);
+  });
+
+  it('is sent from a bare `status` to its namespace', async () => {
+    const { answer, text } = await status({ namespace: ownNamespace });
+    expect(answer).toMatch(/^1 Protection is not known: /);
+    expect(text.trimEnd().split('\n')).toHaveLength(3);
+    expect(text).toMatch(/: lockwarden status -n \w+\n$/);
+  });
+
+  describe('with a lock that no pod is known to want', () => {
+    const events = '/api/v1/namespaces/team/events';
+    const lockoutOf = (agoMs: number) => ({
+      lock: 'lease/team/orders',
+      requester: 'system:serviceaccount:team:app',
+      reason: 'CandidateNotAllowed',
+      policy: 'lockpolicy/team/ours',
+      isReleasable: false,
+      sinceMs: t0 - 900_000,
+      refusedAtMs: t0 - agoMs,
+    });
+
+    function store(...contents: readonly EventContent[]): void {
+      const objects = contents.map(({ regarding, reason, annotations }, index) => ({
+        metadata: { ...metadataOf(`event-${index}`), namespace: 'team', annotations },
+        involvedObject: regarding,
+        reason,
+      }));
+      cluster.lists.set(events, objects);
+    }
+
+    beforeEach(() => cluster.leases('team', { orders: { holder: 'laptop', renewedAgoMs: 1_000_000 } }));
+
+    it('learns from Events which policy leaves it without a leader', async () => {
+      store(lockedOutEvent(lockoutOf(30_000), ''));
+      for (const text of await answers()) {
+        expect(text).toContain('rejects its candidate team/app (CandidateNotAllowed, lockpolicy/team/ours)');
+        expect(text.split('\n')[0]).toMatch(/no leader/i);
+        expect(text).not.toMatch(/abandoned|may be deleted|Ask again/);
+      }
+    });
+
+    const elsewhere = { ...lockoutOf(0), lock: 'lease/other/orders' };
+
+    it.each<[string, boolean, readonly EventContent[]]>([
+      ['nobody was rejected', true, []],
+      ['the last rejection is long ago', true, [lockedOutEvent(lockoutOf(400_000), '')]],
+      ['an Event names a lock of another namespace', true, [lockedOutEvent(elsewhere, '')]],
+      ['its candidate is in a crash loop', false, [lockedOutEvent(lockoutOf(200_000), '')]],
+      [
+        'the lockout has just ended',
+        false,
+        [lockedOutEvent(lockoutOf(0), ''), lockoutEndedEvent(lockoutOf(0), '')],
+      ],
+    ])('hears of no lockout if %s (abandoned: %s)', async (_, isAbandoned, contents) => {
+      store(...contents);
+      for (const text of await answers()) {
+        expect(text).not.toContain('rejects its candidate');
+        expect(text.includes('is abandoned') || text.includes('abandoned: ')).toBe(isAbandoned);
+      }
+    });
+
+    it('is not told that it is abandoned if it may not read the Events', async () => {
+      cluster.forbidden.add(events);
+      for (const text of await answers()) {
+        expect(text).not.toContain('may be deleted');
+        expect(text).toMatch(/may not (?:list|read) events/);
+      }
+    });
   });
 
   const exemption = { exempt: { users: ['system:serviceaccount:team:orders'] } };
@@ -189,7 +290,7 @@ describe('a team that may read only its namespace', () => {
     cluster.onWrite = (asked) =>
       asked.method === 'PATCH' ? asked.reply(200, {}) : asked.reply(403, rejection);
     const { answer, text } = await status();
-    expect(answer).toBe('1 Not protected: 1 lock of team can be stolen.');
+    expect(answer).toBe('1 Not protected: lease/team/orders can be stolen.');
     expect(text).toContain('Ask one before you set `enforcement: Deny`');
   });
 
@@ -268,7 +369,7 @@ describe.each([
   it('all is protected if all can be read', async () =>
     expect((await status({ namespace, wait: true })).answer).toMatch(/^0 Protected: /));
 
-  it('a lock is not protected unless its holder’s pod was seen', async () => {
+  it('a lock whose holder’s pod is known is protected, also if that pod cannot be read', async () => {
     const pod = { namespace: 'team', name: 'orders-0', uid: 'orders-0' };
     const taken = {
       uid: 'uid-orders',
@@ -287,7 +388,7 @@ describe.each([
     cluster.lists.set('/api/v1/namespaces/team/pods', [{ metadata: metadataOf(pod.name) }]);
     expect((await status({ namespace })).answer).toMatch(/^0 Protected: /);
     cluster.forbidden.add(`/api/v1${scope}/pods`).add('/api/v1/namespaces/team/pods/orders-0');
-    expect((await status({ namespace })).answer).toMatch(/^1 Protection is not known: /);
+    expect((await status({ namespace })).answer).toMatch(/^0 Protected: /);
   });
 
   it.each(paths)('nothing is protected if %s is forbidden', async (path) => {

@@ -344,9 +344,7 @@ describe('the entry that fails closed', () => {
     };
     cluster.objects.set('/api/v1/namespaces/team', { metadata });
     cluster.lists.set('/api/v1/namespaces', [{ metadata }]);
-    expect(await said('explain lease/team/orders')).toContain(
-      isAtOnce ? 'from the first second' : 'only about ten seconds',
-    );
+    expect((await said('explain lease/team/orders')).includes('only about ten seconds')).toBe(!isAtOnce);
     expect(/first\s+seconds/.test(await said('status'))).toBe(!isAtOnce);
   });
 

@@ -209,6 +209,37 @@ describe('the incident recorder', () => {
       },
     );
 
+    it('counts it as soon as it rejects a candidate, and until that has stopped', async () => {
+      const world = await abandon();
+      world.rejectCandidate();
+      expect(world.recorder.leaderless).toBe(1);
+      await world.pass(250);
+      expect(world.recorder.leaderless).toBe(1);
+      await world.pass(250);
+      expect(world.recorder.leaderless).toBe(0);
+    });
+
+    it('does not call it abandoned while another replica rejects its candidates', async () => {
+      const old = 'app-7d4b9c8f6d-bbbbb';
+      const world = await new World().lead(old);
+      world.pod(old, { deleted: 7, ended: { at: 9, exitCode: 0 } });
+      world.renewing.clear();
+      const lockout = {
+        lock: 'lease/team/orders',
+        requester: 'r',
+        reason: '',
+        policy: '',
+        refusedAtMs: t0 + 25_000,
+      };
+      const data = { other: JSON.stringify([lockout]) };
+      world.objects.set('/api/v1/namespaces/own/configmaps/lockwarden-lockouts', { data });
+      await world.pass(90);
+      expect([world.recorder.leaderless, world.events.map(({ reason }) => reason)]).toEqual([
+        1,
+        ['LeaderLost'],
+      ]);
+    });
+
     it('does not count it because the pods cannot be read', async () => {
       const world = await abandon();
       world.isOverloaded = true;

@@ -131,6 +131,13 @@ export class World {
     this.recorder.decided({ lock, before, dryRun: false } as LockWrite, decision);
   }
 
+  /** The replica rejects a candidate for `orders`. */
+  rejectCandidate(): void {
+    const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
+    const write = { lock, operation: 'CREATE', after: null, dryRun: false } as LockWrite;
+    this.recorder.decided(write, { outcome: 'Deny', violations: [] } as unknown as Decision);
+  }
+
   async pass(seconds: number): Promise<void> {
     for (let left = seconds; left > 0; left -= 1) {
       this.second += 1;

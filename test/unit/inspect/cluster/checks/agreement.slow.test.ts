@@ -246,7 +246,8 @@ it('the commands agree', async () => {
         ? outputsOf(snapshotOf({ ...cluster, suspendedNamespace: null }, hiding)).status.protected
         : status.protected;
     const state = row.lease === 'free' ? 'free' : 'protected';
-    expect(locksHeadline(listing).endsWith(`Against theft: 1 ${state}.`)).toBe(isLockProtected);
+    const counted = new RegExp(`Against theft: 1 ${state}\\.$|^1 lock of team, ${state}\\. No problem`);
+    expect(counted.test(locksHeadline(listing))).toBe(isLockProtected);
     expect(
       renderExplanation(explanation, 'table').includes(
         'a theft is rejected until the lease is about to expire.\n',
@@ -267,9 +268,10 @@ it('the commands agree', async () => {
 function textsOf(snapshot: ClusterSnapshot): Readonly<Record<string, string>> {
   const { status, listing, row, explanation, page } = outputsOf(snapshot);
   const io = testIo();
-  new LocksPrinter({ output: 'table', sortBy: 'name', allNamespaces: false, watch: false }, io).printAll(
-    listing,
-  );
+  new LocksPrinter(
+    { output: 'table', sortBy: 'name', allNamespaces: false, watch: false, isTried: false },
+    io,
+  ).printAll(listing);
   const now = { holder: row.holder, sinceMs: null, expiredMs: null };
   const locks = [{ ...orders, lockKind: orders.kind, row, now, entries: [] }];
   const protection = shownProtectionOf(snapshot, assessCluster(snapshot));

@@ -43,14 +43,18 @@ describe('a label that was set by hand', () => {
   it('is not all that holds back a chart that gives the flag', () => {
     const step = stepForLabel(sourceOfLabelBeside(argo, labelledByHand('Warn')), 'Audit', 'own');
     expect(step.note).toBeUndefined();
-    expect(describeStep(step)).toMatch(/^remove --enforcement .* Application guard, and run `kubectl label /);
+    expect(describeStep(step)).toMatch(
+      /^set auditOnly to false in .* Application guard, and run `kubectl label /,
+    );
   });
 
   it('is also removed from a source whose label it has replaced', () => {
     const marks = { ...tracked, ...onceApplied };
     const step = stepForLabel(sourceOfLabelBeside(argo, labelledByHand('Warn', marks)), 'Deny', 'own');
     expect(step.note).toBeUndefined();
-    expect(describeStep(step)).toMatch(/^remove the label .* Application guard, and run `kubectl label /);
+    expect(describeStep(step)).toMatch(
+      /^set auditOnly to false in .* Application guard, and run `kubectl label /,
+    );
   });
 
   it('gets no claim about a source whose label it may have replaced', () => {

@@ -34,25 +34,31 @@ it.each<[Enforcement | undefined, string | undefined, Enforcement]>([
   expect(store.enforcement).toBe(expected);
 });
 
+const inManifests = 'remove the component audit-only, or the label lockwarden.dev/enforcement';
 const byArgo = { annotations: { 'argocd.argoproj.io/tracking-id': 'platform:/Namespace:own/own' } };
 
 it.each([
-  ['argocd-controller', byArgo, 'the source of Argo CD’s Application platform'],
-  ['kustomize-controller', {}, 'the source of Flux’s Kustomization'],
-  ['helm', { annotations: { 'meta.helm.sh/release-name': 'main' } }, 'the values of Helm’s release main'],
+  [
+    'argocd-controller',
+    byArgo,
+    `set auditOnly to false in the source of Argo CD’s Application platform (without the chart, ${inManifests})`,
+  ],
+  ['kustomize-controller', {}, `${inManifests}, from the source of Flux’s Kustomization`],
+  [
+    'helm',
+    { annotations: { 'meta.helm.sh/release-name': 'main' } },
+    'set auditOnly to false in the values of Helm’s release main',
+  ],
   ['kubectl-label', byArgo, null],
   ['kubectl-client-side-apply', {}, null],
-])('names where to remove a label that %s has set', async (manager, marks, place) => {
+])('names where to remove a label that %s has set', async (manager, marks, edit) => {
   const fieldsV1 = { 'f:metadata': { 'f:labels': { 'f:lockwarden.dev/enforcement': {} } } };
   const labels = { 'lockwarden.dev/enforcement': 'Audit' };
   const metadata = { name: 'own', uid: 'own', resourceVersion: '1', labels, ...marks };
   cluster.lists.set('/api/v1/namespaces', [
     { metadata: { ...metadata, managedFields: [{ manager, fieldsV1 }] } },
   ]);
-  expect(defaultRemedyInSource(await readPolicies(cluster.server.client, null, 'own'), 'own')).toBe(
-    place &&
-      `remove the label lockwarden.dev/enforcement (the component audit-only, or the Helm value auditOnly) from ${place}`,
-  );
+  expect(defaultRemedyInSource(await readPolicies(cluster.server.client, null, 'own'), 'own')).toBe(edit);
 });
 
 it('names where to remove the flag, and where to edit a policy', async () => {
@@ -64,9 +70,7 @@ it('names where to remove the flag, and where to edit a policy', async () => {
   ]);
   const policies = await readPolicies(cluster.server.client, null, 'own');
   const place = 'the values of Flux’s HelmRelease main';
-  expect(defaultRemedyInSource(policies, 'own')).toBe(
-    `remove --enforcement (the Helm value auditOnly) from ${place}`,
-  );
+  expect(defaultRemedyInSource(policies, 'own')).toBe(`remove --enforcement from ${place}`);
   expect(policies.statuses.map(({ policy }) => policyToEdit(policies, policy))).toEqual([
     'clusterlockpolicy/applied',
     `clusterlockpolicy/synced (in ${place})`,

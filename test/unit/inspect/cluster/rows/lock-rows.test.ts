@@ -246,7 +246,7 @@ describe('the holder’s pod', () => {
   function tableOf(row: LockRow): string {
     const io = testIo();
     const options = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
-    new LocksPrinter(options, io).printAll({
+    new LocksPrinter({ ...options, isTried: false }, io).printAll({
       rows: [{ ...row, protection: 'Enforcing', gaps: [] }],
       state: 'Running',
       cause: null,
@@ -258,6 +258,8 @@ describe('the holder’s pod', () => {
       namespace: null,
       ownNamespace: 'lockwarden-system',
       limits: [],
+      shownLimits: [],
+      isTried: false,
       needWatch: [],
       blindSpots: [],
     });
@@ -403,7 +405,10 @@ describe('rows', () => {
   /** The names that a watch prints for these successive states. */
   function printed(sortBy: LocksPrinterOptions['sortBy'], ...states: (readonly LockRow[])[]): string[] {
     const io = testIo();
-    const printer = new LocksPrinter({ output: 'name', sortBy, allNamespaces: false, watch: true }, io);
+    const printer = new LocksPrinter(
+      { output: 'name', sortBy, allNamespaces: false, watch: true, isTried: false },
+      io,
+    );
     for (const rows of states) printer.printChanges(rows);
     return io.text.replaceAll('lease/', '').trimEnd().split('\n');
   }
