@@ -46,6 +46,8 @@ export interface LockWriteEvent {
    */
   readonly watched?: {
     readonly by: LockReleaserKind;
+    /** The user of a release or deletion by a stranger, if this replica has checked it. */
+    readonly user?: string | undefined;
     readonly isClockOff: boolean;
     /** For a takeover, whether the old lease was unexpired; null otherwise, or if that is unknown. */
     readonly wasLive: boolean | null;

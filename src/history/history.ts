@@ -149,7 +149,8 @@ function afterRelease(history: TermHistory, last: LeadershipTerm, event: LockWri
   const candidates = history.contest?.rivals.filter((each) => isSameUser(each.client, last.client)) ?? [];
   const terms = [...leadingTerms(history), ...candidates];
   const term = terms.find((each) => isSameClient(each.client, event.client)) ?? last;
-  const release = { by: releaserOf(term, event), isNext: event.isNext };
+  const user = event.watched?.user ?? event.client?.user ?? '';
+  const release = { by: releaserOf(term, event), isNext: event.isNext, ...(user !== '' && { user }) };
   const to = { ...term, endedMs: event.atMs, release };
   return withoutRivals(to, endOtherTerms(history, term, to, event.atMs));
 }

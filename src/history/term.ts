@@ -38,8 +38,12 @@ export interface LeadershipTerm {
   readonly hasIgnoredRequest: boolean;
   /** Whether the holder has taken turns with another client in renewing, so that both led. */
   readonly isShared: boolean;
-  /** Set once the lock was released or deleted. `isNext` is false if the source may have missed renewals just before. */
-  readonly release: { readonly by: LockReleaserKind; readonly isNext: boolean } | null;
+  /** Set once the lock was released or deleted, perhaps by a known `user`. `isNext` is false if the source may have missed renewals. */
+  readonly release: {
+    readonly by: LockReleaserKind;
+    readonly isNext: boolean;
+    readonly user?: string;
+  } | null;
 }
 
 /**

@@ -128,6 +128,8 @@ export const lockLossSchema = z.object({
   releaserPod: text.nullable().default(null),
   /** Who freed the lock, if not the holder: lockwarden, another client (`stranger`), or a deletion. */
   releaser: z.enum(['lockwarden', 'stranger', 'deleter']).nullable().default(null),
+  /** The user who deleted or emptied the lock, if that was not the holder and is known. */
+  freedBy: text.optional(),
   /** Who ran `lockwarden release`, and why. */
   releaseNote: text.optional(),
   /** When the holder logged that it could not renew, and stopped leading. */

@@ -69,8 +69,7 @@ test('a rejected takeover appears in the list, in `review show` and in the timel
   const story = await runLockwarden(['review', 'show', String(reviewUid).slice(0, 13), log]);
   expect(story).toMatchObject({ code: 0, stderr: '' });
   expect(story.stdout).toContain('rejected, PrematureTakeover');
-  expect(story.stdout).toContain('The write came from the pod `rogue`');
-  expect(story.stdout).toContain('lockwarden itself had seen the last renewal');
+  expect(story.stdout).toContain('(pod rogue)');
   expect(story.stdout).toContain(`lockwarden explain lease/orders -n ${namespace.name}`);
 
   const page = await runLockwarden([

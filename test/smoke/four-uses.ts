@@ -124,7 +124,7 @@ export function testFourUses(program: string): void {
     );
     const { code, stdout, stderr } = await runLockwarden(['review', log], {}, program);
     expect(code, stderr).toBe(0);
-    expect(stdout).toMatch(new RegExp(`lease/default/${name} +leader +thief .*PrematureTakeover +rejected`));
+    expect(stdout).toMatch(new RegExp(`lease/default/${name} +\\S+ +PrematureTakeover +rejected`));
   });
 
   test('a policy test passes, offline and with real writes', async () => {

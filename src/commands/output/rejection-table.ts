@@ -1,11 +1,12 @@
 /** Formats logged rejections as a table, JSON, YAML or CSV. */
 import { stringify } from 'csv-stringify/sync';
+import { accountOf } from '../../core/holder/identity.ts';
 import { formatStreamItem } from '../../text/print/data.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { durationCell, emptyCell } from '../../text/print/cells.ts';
 import { Table, type Column, type TableOptions } from '../../text/print/table.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
-import { describeOutcome, outcomeColors, describeWriter } from '../../inspect/logs/rejections.ts';
+import { describeOutcome, outcomeColors } from '../../inspect/logs/rejections.ts';
 import { padToWidth } from '../../text/print/width.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler, type TextStyle } from '../../text/print/terminal.ts';
@@ -23,16 +24,12 @@ type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) =
 
 // Each number is the column's fixed width with `--follow`.
 const time: SizedColumn = ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20];
-const holder: SizedColumn = ['HOLDER', ({ record }) => record.holder ?? emptyCell, 24];
-const wouldBeHolder: SizedColumn = ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? emptyCell, 24];
 const count: SizedColumn = ['COUNT', ({ record }) => String(record.count), 5];
 
 const table: readonly SizedColumn[] = [
   time,
-  ['LOCK', ({ record }) => loggedLockName(record), 22],
-  holder,
-  wouldBeHolder,
-  ['WHO', ({ record }) => describeWriter(record), 16],
+  ['LOCK', ({ record }) => loggedLockName(record), 32],
+  ['WHO', ({ record }) => accountOf(record.requester) || emptyCell, 24],
   ['REASON', ({ record }) => record.reason, 19],
   ['OUTCOME', describeOutcome, 8],
   count,
@@ -41,6 +38,10 @@ const table: readonly SizedColumn[] = [
 const wide: readonly SizedColumn[] = [
   ...table,
   ['LAST', ({ lastMs }) => formatRfc3339Seconds(lastMs), 20],
+  ['POD', ({ record }) => record.pod ?? emptyCell, 24],
+  ['HOLDER', ({ record }) => record.holder ?? emptyCell, 24],
+  ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? emptyCell, 24],
+  ['FREED BY', ({ record }) => accountOf(record.freedBy ?? emptyCell), 16],
   ['RULE', ({ record }) => record.rule, 4],
   ['POLICY', ({ record }) => record.policy, 24],
   ['EVIDENCE', ({ record }) => record.evidence, 8],
@@ -50,14 +51,14 @@ const wide: readonly SizedColumn[] = [
   ['UID', ({ record }) => record.reviewUid || emptyCell, 36],
 ];
 
-/** The default columns without those of the holders, because the pod that sent the write matters most. */
-const narrow = table.filter((each) => each !== holder && each !== wouldBeHolder);
+/** LIMIT: the other columns need this width, with about 25 for the lock. While they have it, the writer’s name stays whole. */
+const besideWhoMin = 80;
 
 export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
   return csvHeader + rejections.map(csvRow).join('');
 }
 
-/** Formats rejections as a table, leaving out columns that do not fit. Has no final newline. */
+/** Formats rejections as a table that fits the width. Has no final newline. */
 export function rejectionTable(rows: readonly LoggedViolation[], { colour, width }: TableLayout): string {
   const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
     const styled = columns.map(([title, cell]): Column<LoggedViolation> =>
@@ -66,12 +67,12 @@ export function rejectionTable(rows: readonly LoggedViolation[], { colour, width
     return new Table(styled, options).print(rows).trimEnd();
   };
   if (width === null) return print(wide, { colour, textMax: Infinity });
-  const fits = (columns: readonly SizedColumn[]): boolean =>
-    print(columns, {})
-      .split('\n')
-      .every((line) => line.length <= width);
-  const columns = [table, table.filter((each) => each !== holder), narrow].find(fits) ?? tight(rows);
-  return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
+  const lines = print(table, { textMax: Infinity }).split('\n');
+  const columns = lines.every((line) => line.length <= width) ? table : tight(rows);
+  const hasRoomForWho = rows.every(
+    ({ record }) => accountOf(record.requester).length <= width - besideWhoMin,
+  );
+  return print(columns, { colour, fit: { width, shorten: hasRoomForWho ? ['LOCK'] : ['LOCK', 'WHO'] } });
 }
 
 /**
@@ -83,7 +84,7 @@ function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
   const shortTime: SizedColumn = ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs).slice(from), 0];
   const hasRepeats = rows.some(({ record }) => record.count > 1);
-  return [shortTime, ...narrow.filter((each) => each !== time && (hasRepeats || each !== count))];
+  return [shortTime, ...table.filter((each) => each !== time && (hasRepeats || each !== count))];
 }
 
 /** Formats the header and the rows for `--follow`. The columns have fixed widths, because the header is printed before any row is known. */
@@ -95,7 +96,7 @@ export function followPrinter(
   if (format === 'json' || format === 'yaml')
     return { header: '', row: ({ record }) => formatStreamItem(record, format) };
   const paint = createTextStyler(colour);
-  const columns = format === 'wide' ? wide : narrow;
+  const columns = format === 'wide' ? wide : table;
   const titles = columns.map(([title, , width]) => title.padEnd(width));
   const row = (rejection: LoggedViolation): string => {
     const cells = columns.map(([, cell, width]) => {

@@ -1,4 +1,5 @@
 /** `lockwarden release`: frees a lock by hand, and shows who held it. */
+import { accountOf } from '../../core/holder/identity.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import { readOwnUserInfo } from '../../kube-client/own-user.ts';
 import { describeLock } from '../../core/lock.ts';
@@ -77,7 +78,7 @@ function firstLine(result: ReleaseOutcome, { lock, user, dryRun }: ReleaseReques
   if (outcome === 'Free') return `${name} is free already: nobody holds it.`;
   if (isTakenBack(result)) return `${name} was released, but the same holder has taken it back.`;
   const taken = nextHolder === null ? '' : `, and ${quoteUntrustedText(nextHolder)} has taken it`;
-  return `${name} ${dryRun ? 'would be' : 'was'} freed by ${user.name}${taken}.`;
+  return `${name} ${dryRun ? 'would be' : 'was'} freed by ${accountOf(user.name)}${taken}.`;
 }
 
 function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {

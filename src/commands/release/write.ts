@@ -6,7 +6,7 @@ import type { EventContent } from '../../kube-client/event.ts';
 import { lockLocation, type LockObject } from '../../kube-client/lock-resources.ts';
 import type { AuthenticatedUser } from '../../kube-client/own-user.ts';
 import { sendObjectRequest, type ObjectResponse } from '../../kube-client/requests.ts';
-import { releasersGroup } from '../../core/holder/identity.ts';
+import { accountOf, releasersGroup } from '../../core/holder/identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { releaseFieldManager, releaseReasonAnnotation } from '../../core/locks/write.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
@@ -89,7 +89,7 @@ export async function recordReleaseEvent(
     type: 'Normal',
     reason: 'LockReleased',
     action: 'Release',
-    note: printable(`${user.name} freed it by hand: ${reason}${was}`, noteMax),
+    note: printable(`${accountOf(user.name)} freed it by hand: ${reason}${was}`, noteMax),
   };
   await createEvent(scope.client, event, atMs, releaseFieldManager);
 }

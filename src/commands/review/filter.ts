@@ -3,7 +3,7 @@ import { reasonDescriptions } from '../../core/reasons.ts';
 import { isValidName } from '../../policy/names.ts';
 import { isInPeriod, type AskedPeriod } from '../../inspect/logs/asked-period.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { clauseTexts } from '../../core/clauses.ts';
+import { clauseIds } from '../../core/clauses.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import type { LogSourceOptions } from '../../inspect/logs/source.ts';
 import type { ReportFilters } from '../../inspect/logs/saved-report.ts';
@@ -29,7 +29,7 @@ export function createFilter(
 ): Filter {
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
-  const known = [...Object.keys(reasonDescriptions), ...Object.keys(clauseTexts)];
+  const known = [...Object.keys(reasonDescriptions), ...clauseIds];
   // Without `--fail-on` this only warns, because a newer version of lockwarden may have written the logs.
   const reportUnmatchable = (flag: string, why: string): void => {
     if (options.failOn !== undefined) throw uselessFailOnError(why);

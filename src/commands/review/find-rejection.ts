@@ -21,6 +21,7 @@ import {
 import { readPeriod, type PeriodReading } from './read-period.ts';
 import { whyNotFound } from './unseen.ts';
 import { describeGoneLogs } from '../../inspect/logs/gone-logs.ts';
+import { withFreedBy } from '../../inspect/logs/freeings.ts';
 import { asTotals } from '../../inspect/logs/totals.ts';
 import { mergeRepeats, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
 import { isInPeriod } from '../../inspect/logs/asked-period.ts';
@@ -81,7 +82,8 @@ export async function findRejectionByUid(
   // `all` is preferred while it is complete: there, a saved total has been reduced by the writes that other entries count too.
   const entries = all.entries();
   const found = all.leftOut === 0 && entries.some(hasUid) ? entries.filter(hasUid) : matches.entries();
-  const rejection = singleMatch(uid, mergeRepeats([...found, ...summarised.filter(hasUid)]), reading);
+  const merged = mergeRepeats([...found, ...summarised.filter(hasUid)]);
+  const rejection = singleMatch(uid, withFreedBy(merged, [...entries, ...summarised]), reading);
   if (rejection.total?.hasChanges === false) io.onCaveat(describeMissingChanges(reading));
   const { record } = rejection;
   const ofLock = [...entries, ...summarised].filter(

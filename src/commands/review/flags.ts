@@ -18,7 +18,7 @@ export function addReviewCommands(program: CliCommand): void {
     .option('-f, --follow', 'keep printing new rejections', false)
     .option(
       '--limit <count>',
-      'how many of the newest to show; the default is only for tables, and prefers thefts to harmless writes',
+      'how many of the newest to show; the default is only for -o table, and prefers thefts to harmless writes',
       defaultLimit,
     )
     .hook('preAction', withoutDefault('limit'))
@@ -36,7 +36,7 @@ export function addReviewCommands(program: CliCommand): void {
     .runs(async () => (await import('./review.ts')).runReviewCommand);
 
   withSources(review.command('show'))
-    .description('Explain one rejection: who wrote, which rule applied, and what to do if it was wrong.')
+    .description('Explain one rejection: what happened, and what to do.')
     .argument('<uid>', 'the UID of the rejection, or its beginning; `review -o wide` lists the UIDs')
     .argument('[files...]', 'logs, or saved output of `-o json`; `-` is standard input')
     .option('-n, --namespace <name>', 'only locks of this namespace')

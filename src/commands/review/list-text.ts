@@ -1,7 +1,9 @@
 /** Formats the list of `lockwarden review` as text. */
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import type { PeriodReading } from './read-period.ts';
-import { countWrites, describeCount, describeOutcome } from '../../inspect/logs/rejections.ts';
+import type { ViolationCounts } from '../../inspect/logs/counts.ts';
+import { countsHeadline, countsTable } from './count-text.ts';
+import { culpritLines, type Culprit } from './culprits.ts';
 import { describeGoneLogs } from '../../inspect/logs/gone-logs.ts';
 import type { ReportFilters } from '../../inspect/logs/saved-report.ts';
 import { describeCoverage, ignoringRepeats, isFullyCovered } from '../../features/summary/coverage.ts';
@@ -15,6 +17,9 @@ export interface RejectionList {
   /** The violations that match the filters, oldest first. `shown` has up to `--limit` of them. */
   readonly matches: readonly LoggedViolation[];
   readonly shown: readonly LoggedViolation[];
+  /** The counts of all matches, even of those that were not kept. */
+  readonly counts: ViolationCounts;
+  readonly culprits: readonly Culprit[];
   /** How many matches are not printed. */
   readonly leftOut: number;
   readonly reading: PeriodReading;
@@ -29,11 +34,15 @@ export interface RejectionList {
   readonly hasRepeatsOutside: boolean;
 }
 
+/** LIMIT: a terminal shows this many rows of a table. */
+const screenful = 20;
+
 export function rejectionListText(list: RejectionList, layout: TableLayout): string {
-  const { shown, leftOut, reading } = list;
+  const { counts, culprits, shown, leftOut, reading } = list;
   const more = leftOut === 0 ? '' : `\n${describeLeftOut(leftOut)}`;
   return joinParagraphs([
-    headline(list),
+    [headline(list), ...culpritLines(culprits)].join('\n'),
+    shown.length + leftOut > screenful ? countsTable(counts, layout) : '',
     shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${more}`,
     seenLines(list).join('\n'),
     nextStep(list, isFullyCovered(ignoringRepeats(reading.coverage)), layout),
@@ -77,13 +86,8 @@ function headline(list: RejectionList): string {
 export const hiddenFencesNote =
   'Not included: the rejections and warnings of fences (docs/extras/fences.md#from-warn-to-deny).';
 
-function verdict({ matches, reading }: RejectionList): string {
-  if (matches.length > 0) {
-    const outcomes = [...Map.groupBy(matches, describeOutcome)].map(
-      ([name, each]) => `${countWrites(each)} ${name}`,
-    );
-    return `${capitalised(describeCount(matches, 'write'))} broke a rule: ${outcomes.join(', ')}.`;
-  }
+function verdict({ matches, counts, reading }: RejectionList): string {
+  if (matches.length > 0) return countsHeadline(counts);
   const others = reading.rejections + reading.summarised.length;
   const { coverage } = reading;
   if (isFullyCovered(coverage))

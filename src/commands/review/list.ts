@@ -2,11 +2,8 @@
 import { LockwardenError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/reading/connect.ts';
 import type { LockLogEntry, LoggedViolation } from '../../inspect/logs/entry.ts';
-import { asStringList } from '../../general/json.ts';
-import { logPredictor } from './enforcing.ts';
-import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { gravityOf, ViolationFinder } from './found.ts';
 import { clusterMayHaveFences, findMissingNamespace, readPeriod } from './read-period.ts';
-import { mergeRepeats } from '../../inspect/logs/rejections.ts';
 import { isWithinPeriod } from '../../inspect/logs/asked-period.ts';
 import { readsCluster, type LogSourceOptions } from '../../inspect/logs/source.ts';
 import { formatData } from '../../text/print/data.ts';
@@ -43,8 +40,7 @@ export async function listViolations(
   io: CommandIo,
 ): Promise<number> {
   const failOn = parseFailOn(options.failOn);
-  const newest = new NewestLogEntries();
-  // `--fail-on` needs the enforcement of every violation, and only the newest entries are kept.
+  // `--fail-on` needs the enforcement of every violation, and only some are kept.
   const found = new Set<string>();
   // The enforcements of records that merge several identities, and so need not be about `--holder`.
   const foundAmongSeveral = new Set<string>();
@@ -56,7 +52,8 @@ export async function listViolations(
     else foundAmongSeveral.add(record.enforcement);
   };
   const sources = await resolveInCluster(given, options, io);
-  const isMatch = inPeriod(sources.period, matchesFlags);
+  const rankOf = options.limit === undefined ? gravityOf : () => 0;
+  const finder = new ViolationFinder(inPeriod(sources.period, matchesFlags), rankOf, limit);
   if (failOn.length > 0 && sources.namespace === sources.lockwardenNamespace)
     throw uselessFailOnError(
       '-n names the namespace of the locks, and those in lockwarden’s own are excluded; leave out -n',
@@ -72,16 +69,14 @@ export async function listViolations(
     skipsChanges: lock === null || failOn.length === 0,
     onEntry(entry) {
       isLockRecorded ||= namesLock(entry, lock);
-      if (entry.kind !== 'rejection' || !isMatch(entry)) return;
-      newest.add(entry);
-      noteEnforcement(entry);
+      if (entry.kind === 'rejection' && finder.add(entry)) noteEnforcement(entry);
     },
   });
   const reading = readingForKind(ofAllKinds, lock?.kind ?? null);
-  const matches = mergeRepeats([...newest.entries(), ...reading.summarised.filter(isMatch)]);
+  const { matches, dropped, ...sums } = finder.end(reading.summarised);
   matches.forEach(noteEnforcement);
-  const shown = options.limit === undefined ? pickPreferringThefts(matches, limit) : matches.slice(-limit);
-  const leftOut = matches.length - shown.length + newest.leftOut;
+  const shown = pickHighest(matches, rankOf, limit);
+  const leftOut = matches.length - shown.length + dropped;
   const source = sourceOf(options);
   const missingNamespace = matches.length === 0 ? await findMissingNamespace(sources) : null;
   if (failOn.length > 0 && missingNamespace !== null)
@@ -92,7 +87,7 @@ export async function listViolations(
   const mayMissFences = matches.length === 0 && (await clusterMayHaveFences(sources));
   const hasRepeatsOutside = matches.some((each) => !isWithinPeriod(each, sources.period));
   const doubts = { hasRepeatsOutside, missingNamespace, mayMissFences };
-  printList({ matches, shown, leftOut, reading, filters, source, ...doubts }, options.output, io);
+  printList({ matches, ...sums, shown, leftOut, reading, filters, source, ...doubts }, options.output, io);
 
   if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeForFindings;
   if (leftOut > 0) requireWholeExport(options, shown.length);
@@ -117,9 +112,7 @@ function requireWholeExport({ output, limit }: ListOptions, exported: number): v
   );
 }
 
-export function isExport(
-  output: RejectionOutputFormat,
-): output is Exclude<RejectionOutputFormat, 'table' | 'wide'> {
+function isExport(output: RejectionOutputFormat): output is Exclude<RejectionOutputFormat, 'table' | 'wide'> {
   return output !== 'table' && output !== 'wide';
 }
 
@@ -148,15 +141,15 @@ function liveArguments(options: ListOptions): readonly string[] {
   );
 }
 
-/**
- * Picks up to `limit` violations in their order, and prefers those that enforcing rejects, then the newest. Otherwise the harmless records
- * of a day's jobs would hide yesterday's theft.
- */
-function pickPreferringThefts(all: readonly LoggedViolation[], limit: number): readonly LoggedViolation[] {
-  const isTheft = ({ record }: LoggedViolation): boolean =>
-    logPredictor.rejectionsOf(record).some((rule) => !asStringList(record['relaxedFor']).includes(rule));
-  const theftsLast = all.toSorted((a, b) => Number(isTheft(a)) - Number(isTheft(b)));
-  const kept = new Set(theftsLast.slice(-limit));
+/** Picks up to `limit` violations in their order, and prefers those of a high rank, then the newest. */
+function pickHighest(
+  all: readonly LoggedViolation[],
+  rankOf: (violation: LoggedViolation) => number,
+  limit: number,
+): readonly LoggedViolation[] {
+  const ranked = all.map((violation) => ({ violation, rank: rankOf(violation) }));
+  const highest = ranked.sort((a, b) => a.rank - b.rank).slice(-limit);
+  const kept = new Set(highest.map(({ violation }) => violation));
   return all.filter((each) => kept.has(each));
 }
 

@@ -10,6 +10,7 @@ import { localTimeZone } from '../cli/local-time-zone.ts';
 import { parseMoment } from '../cli/moment.ts';
 import { withCaveatsPrinted, locateLogSources } from '../cli/review-io.ts';
 import { renderMayEnforce, mayEnforceHeadline } from './may-enforce-text.ts';
+import { culpritLines } from './culprits.ts';
 import type { ReviewCommandOptions } from './options.ts';
 import { layoutOf } from './table-layout.ts';
 
@@ -32,8 +33,8 @@ export async function answerMayEnforce(options: ReviewCommandOptions, io: Comman
     );
   if (output === 'policies') {
     io.stdout.write(result.policies);
-    for (const line of [mayEnforceHeadline(result), ...foldLeftOut(result.leftOutWriters)])
-      io.stderr.write(`lockwarden: ${line}\n`);
+    const notes = [...culpritLines(result.culprits), ...foldLeftOut(result.leftOutWriters)];
+    for (const line of [mayEnforceHeadline(result), ...notes]) io.stderr.write(`lockwarden: ${line}\n`);
   } else if (output === 'json' || output === 'yaml') {
     const { doubts: _, leftOutWriters: __, ...published } = result;
     io.stdout.write(formatData({ ...published, coverage: coverageAsJson(result.coverage) }, output));

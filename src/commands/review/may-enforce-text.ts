@@ -4,7 +4,8 @@ import { foldLeftOut, formatPolicyAsYaml } from '../../inspect/locks/exception.t
 import { enforcingPolicyFor, type MayEnforceReport, type RejectedWrites } from './may-enforce.ts';
 import { isLockPolicyName, needsOwnPolicy, type HeldBackBy } from './held-back.ts';
 import { addOnsManual } from '../../policy/add-ons.ts';
-import { shortUsername } from '../../inspect/logs/rejections.ts';
+import { accountOf } from '../../core/holder/identity.ts';
+import { culpritLines } from './culprits.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { inlineStep, shellStep } from '../../text/print/advice.ts';
@@ -36,7 +37,7 @@ const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
 
 const columns: readonly Column<RejectedWrites>[] = [
   ['LOCK', ({ lock }) => lock],
-  ['WHO', ({ requester }) => shortUsername(requester)],
+  ['WHO', ({ requester }) => accountOf(requester)],
   ['REASON', ({ reasons }) => reasons.join(',')],
   ['COUNT', ({ count }) => String(count)],
 ];
@@ -61,6 +62,7 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ta
   return joinParagraphs([
     [
       createTextStyler(colour)(styles[answer.answer], mayEnforceHeadline(answer)),
+      ...culpritLines(answer.culprits),
       ...describeCoverage(coverage.seen.length > 0 ? coverage : ignoringRepeats(coverage)),
       `Checked: ${judged} of holder.`,
       ...(answer.droppedAllowed

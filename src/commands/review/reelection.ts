@@ -1,6 +1,6 @@
 /** Finds the clients that enforcing would keep from being elected, also if their last write is older than a policy. Pure. */
 import { lastingStaleClause } from '../../core/clauses.ts';
-import { isExempt } from '../../core/holder/identity.ts';
+import { accountOf, isExempt } from '../../core/holder/identity.ts';
 import { describeLock, type RecordWithRequester, type Requester } from '../../core/lock.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import { hasTrait, isViolationReason, reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
@@ -14,7 +14,6 @@ import {
   type HolderClock,
 } from '../../inspect/cluster/checks/holder-clock.ts';
 import type { LoggedHolderChange, LoggedViolation } from '../../inspect/logs/entry.ts';
-import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { lockOf } from '../../enforcing/rejections.ts';
 import type { PolicyPredictor, RejectionPredictor } from './enforcing.ts';
 import {
@@ -117,7 +116,7 @@ export function lockoutOfChange(
   return {
     lock,
     policy: unmet.policy,
-    message: `${lock}: ${shortUsername(record.requester)} could not ${write}: ${why}${unlessExempt(loggedRequesterOf(record), enforced.settings)}`,
+    message: `${lock}: ${accountOf(record.requester)} could not ${write}: ${why}${unlessExempt(loggedRequesterOf(record), enforced.settings)}`,
   };
 }
 

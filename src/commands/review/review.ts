@@ -7,7 +7,7 @@ import { resolveInCluster, logSourcesOf } from '../cli/review-io.ts';
 import type { ReviewCommandOptions } from './options.ts';
 import { createFilter } from './filter.ts';
 import { followViolations } from './follow.ts';
-import { isExport, listViolations } from './list.ts';
+import { listViolations } from './list.ts';
 import { answerMayEnforce } from './may-enforce-answer.ts';
 import type { CommandIo } from '../cli/io.ts';
 
@@ -20,10 +20,8 @@ export async function runReviewCommand(given: ReviewCommandOptions, io: CommandI
   const { output } = options;
   if (options.mayEnforce === true) return answerMayEnforce(options, io);
   if (output === 'policies') throw usageError('-o policies needs --may-enforce, or `review show UID`');
-  const limit =
-    options.limit === undefined && isExport(output)
-      ? keptEntriesMax
-      : parseLimit(options.limit ?? defaultLimit);
+  const showsAll = options.limit === undefined && output !== 'table';
+  const limit = showsAll ? keptEntriesMax : parseLimit(options.limit ?? defaultLimit);
   const sources = logSourcesOf(options, io);
   const matches = createFilter(options, sources, io);
   if (!options.follow) return listViolations({ ...options, output }, sources, matches, limit, io);

@@ -8,6 +8,8 @@ import { formatData } from '../../text/print/data.ts';
 import { createTextStyler, supportsColour } from '../../text/print/terminal.ts';
 import { capitalised } from '../../text/print/words.ts';
 import { withCaveatsPrinted, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
+import { culpritOf } from '../../enforcing/culprit.ts';
+import { joinParagraphs } from '../output/report-text.ts';
 import { wrapText } from '../cli/wrap.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { lossExplainers } from '../../inspect/logs/seams.ts';
@@ -40,7 +42,7 @@ export async function runReviewShowCommand(options: ReviewShowOptions, io: Comma
   );
   const [explainer] = await lossExplainers.load();
   const found = { ...explainRejection(rejection, ofLock, losses, explainer), ...wayOut };
-  if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
+  if (output === 'text') io.stdout.write(joinParagraphs([renderStory(found, io), wayOutText(found)]));
   else if (output !== 'policies') io.stdout.write(formatData(found, output));
   else if (found.wayOut === 'policy') {
     io.stdout.write(found.policy);
@@ -61,14 +63,20 @@ function checkUid({ uid, files, cluster, live = false }: ReviewShowOptions): voi
 }
 
 /** Says whether and how the write could be allowed. Only `-o policies` prints the policy, because the writer may be a thief. */
-function wayOutText({ wayOut, note }: Pick<RejectionWithRemedy, 'wayOut' | 'note'>): string {
+function wayOutText({
+  wayOut,
+  note,
+  record,
+}: RejectionExplanation & Pick<RejectionWithRemedy, 'wayOut' | 'note'>): string {
+  // The story has said what helps.
+  if (culpritOf(record) !== null || (wayOut === 'passes' && record.reason === 'LiveLockDeleted')) return '';
   if (wayOut !== 'policy') return `${capitalised(note)}.\n`;
   if (note === priceOfMilderRule)
     return `Only if the write was right: \`-o policies\` prints a policy that relaxes the broken rule.\n${note}\n`;
   const policy =
     note === priceOfTolerance ? 'a policy with a longer `tolerance`' : 'an exemption for its user';
   if (note !== '')
-    return `A candidate only has to wait. Only if this takeover was early by design: \`-o policies\` prints ${policy}.\n${note}\n`;
+    return `Only if this takeover was early by design: \`-o policies\` prints ${policy}.\n${note}\n`;
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';
 }
 

@@ -5,9 +5,13 @@ import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { reasonDescriptions, remedyForReason } from '../../core/reasons.ts';
 import { formatTimeSpan as duration } from '../../core/time/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
-import { inlineStep, quotedStepNote, shellStep } from '../../text/print/advice.ts';
+import { quotedStepNote, shellStep } from '../../text/print/advice.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
-import { clauseTexts } from '../../core/clauses.ts';
+import { accountOf } from '../../core/holder/identity.ts';
+import { adviceAgainstDeleting, culpritOf, freeingBefore } from '../../enforcing/culprit.ts';
+import { isPassedTheft } from '../../inspect/logs/counts.ts';
+import { withFreedBy } from '../../inspect/logs/freeings.ts';
+import { severalIdentities } from '../../webhook/log/identities.ts';
 import {
   lockDisplayName,
   type LoggedHolderChange,
@@ -20,8 +24,7 @@ import {
   repeatKey,
   isReplayed,
   describeOutcome,
-  shortUsername,
-  userWhoFreedLock,
+  describeWriter,
 } from '../../inspect/logs/rejections.ts';
 import { outcomesOf, type LoggedWrite } from '../../inspect/logs/outcomes.ts';
 import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
@@ -29,7 +32,7 @@ import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.t
 import type { LockLoss } from '../../symptoms/loss.ts';
 import type { LossExplainer } from '../../inspect/logs/seams.ts';
 
-/** The explanation of a rejection, in chapters such as Who and Evidence. `lockwarden review show -o json` prints it. */
+/** The explanation of a rejection, in chapters such as What and Next. `lockwarden review show -o json` prints it. */
 export interface RejectionExplanation {
   readonly headline: string;
   readonly chapters: readonly Chapter[];
@@ -37,7 +40,7 @@ export interface RejectionExplanation {
 }
 
 interface Chapter {
-  readonly title: 'Who' | 'Tried' | 'Held by' | 'Evidence' | 'Rule' | 'Policy' | 'How often' | 'Next';
+  readonly title: 'What' | 'Next' | 'Rule' | 'Held by' | 'How often' | 'Message';
   readonly sentences: readonly string[];
   readonly lines?: readonly string[];
 }
@@ -49,7 +52,8 @@ export function explainRejection(
   losses: readonly LockLoss[] = [],
   explainer?: LossExplainer,
 ): RejectionExplanation {
-  const { record, atMs } = rejection;
+  const [named = rejection] = withFreedBy([rejection], entries);
+  const { record, atMs } = named;
   const key = repeatKey(rejection);
   const isIncluded = entries.some((entry) => entry.kind === 'rejection' && repeatKey(entry) === key);
   const timeline = lockTimelineOf(record, isIncluded ? entries : [...entries, rejection], { explainer });
@@ -57,37 +61,27 @@ export function explainRejection(
   const outcomes = outcomesOf(withoutFailedCreations(entries), losses);
   const held =
     record.holder === null
-      ? ['The record names no holder.']
-      : [heldSince(record.holder, atMs, timeline), nextChange(atMs, outcomes)];
-  const policy = isPolicyRefString(record.policy)
-    ? `It was checked against ${record.policy}.`
-    : 'No policy covered the lock: the built-in defaults applied.';
+      ? []
+      : [heldSince(record.holder, atMs, timeline), ...leaseLeft(named), ...nextChange(atMs, outcomes)];
+  const chapters: readonly Chapter[] = [
+    { title: 'What', sentences: [...freeing(named), ...attempt(named, changes)] },
+    { title: 'Next', ...advice(named) },
+    { title: 'Rule', sentences: [...rule(named)] },
+    { title: 'Held by', sentences: held },
+    { title: 'How often', sentences: [...frequency(named, timeline)] },
+    { title: 'Message', sentences: record.detail === '' ? [] : [record.detail, ...quotedStepNote()] },
+  ];
   return {
     headline: `${formatRfc3339Seconds(atMs)}  ${lockDisplayName(record)}: ${describeOutcome(rejection)}, ${record.reason}`,
-    chapters: [
-      { title: 'Who', sentences: [...writer(rejection)] },
-      { title: 'Tried', sentences: [...attempt(rejection, changes)] },
-      { title: 'Held by', sentences: held },
-      { title: 'Evidence', sentences: evidence(rejection) },
-      { title: 'Rule', sentences: [...rule(rejection)] },
-      { title: 'Policy', sentences: [policy] },
-      { title: 'How often', sentences: [...frequency(rejection, timeline)] },
-      { title: 'Next', sentences: advice(rejection, entries), lines: [...commands(rejection)] },
-    ],
+    chapters: chapters.filter(({ sentences }) => sentences.length > 0),
     record,
   };
 }
 
-function* writer({ record, isRepaired }: LoggedViolation): Iterable<string> {
-  const { pod, podUid, requester, instance } = record;
-  const user = shortUsername(requester) || 'an unknown user';
-  if (pod === null && podUid !== null && isRepaired)
-    yield `The write came from the pod with the uid ${podUid} as ${user}.`;
-  else if (pod === null) yield `The write came from ${user}; its token named no pod.`;
-  else
-    yield `The write came from the pod ${quoteUntrustedText(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
-  if (isReplayed(record)) yield `${inlineStep`lockwarden replay`} checked it afterwards.`;
-  else if (instance !== '') yield `The replica ${quoteUntrustedText(instance)} checked it.`;
+function* freeing({ record }: LoggedViolation): Iterable<string> {
+  const { freedBy = '' } = record;
+  if (freedBy !== '' && freedBy !== severalIdentities)
+    yield `${accountOf(freedBy)} had ${freeingBefore([record])} the lock while it was held.`;
 }
 
 const attempts = {
@@ -105,7 +99,7 @@ const attempts = {
 };
 
 const endings = {
-  Deny: 'It was rejected: the API server stored nothing.',
+  Deny: 'It was rejected.',
   Warn: 'It was let through, and the client was warned.',
   Audit: 'It was let through, and only recorded.',
 } as const;
@@ -116,79 +110,64 @@ const replayedEndings = {
   Audit: 'lockwarden would have let it through and recorded it.',
 } as const;
 
-function* attempt({ record }: LoggedViolation, changes: readonly LoggedHolderChange[]): Iterable<string> {
+function* attempt(rejection: LoggedViolation, changes: readonly LoggedHolderChange[]): Iterable<string> {
+  const { record } = rejection;
   const { transition, operation, wouldBeHolder, reviewUid } = record;
   const action = textAt(attempts, transition) || `${operation || 'write'} the lock`;
-  yield `It tried to ${action}${wouldBeHolder === null ? '' : `, with ${quoteUntrustedText(wouldBeHolder)} as its holder`}.`;
+  const who = describeWriter(record) || 'An unknown user';
+  yield `${who} tried to ${action}${wouldBeHolder === null ? '' : `, with ${quoteUntrustedText(wouldBeHolder)} as its holder`}.`;
   const releaseReason = changes.find((change) => change.record.reviewUid === reviewUid)?.record.releaseReason;
   if (releaseReason != null)
     yield `It was \`lockwarden release\`, for this reason: ${quoteUntrustedText(releaseReason)}.`;
   yield (isReplayed(record) ? replayedEndings : endings)[record.enforcement];
   if (record.dryRun) yield 'It was a dry run: nothing would have been stored in any case.';
+  if (isPassedTheft(rejection)) yield 'Two may have led at once.';
 }
 
 function heldSince(holder: string, atMs: number, { spans }: LockTimeline): string {
   const span = spans.findLast(({ fromMs }) => fromMs <= atMs);
-  if (span?.holder !== holder || !span.isFromKnown)
-    return `${quoteUntrustedText(holder)} held it. The logs do not show since when.`;
-  const taker =
-    span.pod === null ? shortUsername(span.requester ?? '') : `the pod ${quoteUntrustedText(span.pod)}`;
-  const takenBy = taker === '' ? '' : `, taken by ${taker}`;
-  return `${quoteUntrustedText(holder)} had held it since ${formatRfc3339Seconds(span.fromMs)}, for ${duration(atMs - span.fromMs)}${takenBy}.`;
+  if (span?.holder !== holder || !span.isFromKnown) return `${quoteUntrustedText(holder)} held it.`;
+  return `${quoteUntrustedText(holder)} had held it since ${formatRfc3339Seconds(span.fromMs)}, for ${duration(atMs - span.fromMs)}.`;
 }
 
-function nextChange(atMs: number, outcomes: readonly LoggedWrite[]): string {
+function* nextChange(atMs: number, outcomes: readonly LoggedWrite[]): Iterable<string> {
   const laterChanges = outcomes.filter((each) => each.entry.kind === 'change' && each.atMs > atMs);
   const { entry: next, doubt } = laterChanges.find((each) => each.doubt !== 'contradicted') ?? {};
-  if (next?.kind !== 'change') return 'The logs show no later change of holder.';
+  if (next?.kind !== 'change') return;
   const when = `${duration(next.atMs - atMs)} later, at ${formatRfc3339Seconds(next.atMs)}`;
-  if (doubt === 'raced') return `${when}, several writers raced for the lock.`;
-  const { newHolder, requester, releaseReason, operation } = next.record;
-  if (operation === 'DELETE' && releaseReason === null) return `${when}, the lock was deleted.`;
+  yield `${when}, ${doubt === 'raced' ? 'several writers raced for the lock' : describeChange(next)}.`;
+}
+
+function describeChange({ record }: LoggedHolderChange): string {
+  const { newHolder, requester, releaseReason, operation } = record;
+  if (operation === 'DELETE' && releaseReason === null)
+    return `${accountOf(requester) || 'somebody'} deleted the lock`;
   const event =
     newHolder === null ? 'the lock became free' : `${quoteUntrustedText(newHolder)} took the lock`;
-  const cause =
-    releaseReason === null
-      ? ''
-      : `: ${shortUsername(requester)} freed it by hand (${quoteUntrustedText(releaseReason)})`;
-  return `${when}, ${event}${cause}.`;
+  if (releaseReason === null) return event;
+  return `${event}: ${accountOf(requester)} freed it by hand (${quoteUntrustedText(releaseReason)})`;
 }
 
-const evidenceSources = {
-  observed: 'lockwarden itself had seen the last renewal',
-  stamped: 'The API server’s timestamp dates the last renewal',
-  recorded: 'Only the holder’s own renew time dates the last renewal',
-};
-
-function evidence({ record }: LoggedViolation): readonly string[] {
-  const { elapsedMinMs, elapsedMaxMs, leaseDurationMs, remainingMinMs, remainingMaxMs } = record;
-  const source = textAt(evidenceSources, record.evidence);
-  if (source === '' || elapsedMinMs === null) return ['No earlier renewal with a known time was in effect.'];
-  const lease = leaseDurationMs === null ? '' : `, of a lease of ${formatSeconds(leaseDurationMs)}`;
-  const age = `${source}: ${range(elapsedMinMs, elapsedMaxMs)} before the write${lease}.`;
-  if (remainingMaxMs === null) return [age];
-  if (remainingMaxMs <= 0) return [age, 'The lease had expired.'];
-  const remaining = range(remainingMinMs ?? 0, remainingMaxMs);
-  return [age, `${remaining} of the lease remained; a candidate had to wait that long.`];
+function* leaseLeft({ record }: LoggedViolation): Iterable<string> {
+  const { leaseDurationMs, remainingMinMs, remainingMaxMs } = record;
+  if (remainingMaxMs === null || leaseDurationMs === null) return;
+  const lease = `lease of ${formatSeconds(leaseDurationMs)}`;
+  yield remainingMaxMs <= 0
+    ? `Its ${lease} had expired.`
+    : `${range(remainingMinMs ?? 0, remainingMaxMs)} of its ${lease} remained.`;
 }
 
-function range(min: number, max: number | null): string {
-  if (max === null) return `at least ${formatSeconds(min)}`;
+function range(min: number, max: number): string {
   return formatSeconds(min) === formatSeconds(max)
     ? formatSeconds(min)
     : `${formatSeconds(min)} to ${formatSeconds(max)}`;
 }
 
 function* rule({ record }: LoggedViolation): Iterable<string> {
-  const { reason, alsoViolated, detail } = record;
+  const { reason, alsoViolated, policy } = record;
   yield `${reason}: ${textAt(reasonDescriptions, reason) || 'not known to this version'}.`;
-  const clause = textAt(clauseTexts, record.rule);
-  if (clause !== '') yield `docs/reference/rules.md, ${record.rule}: “${clause}”`;
   if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
-  if (detail === '') return;
-  if (record.enforcement === 'Audit') yield `The record says: ${detail}`;
-  else yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
-  yield* quotedStepNote();
+  yield isPolicyRefString(policy) ? `It was checked against ${policy}.` : 'The built-in defaults applied.';
 }
 
 function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): Iterable<string> {
@@ -199,29 +178,47 @@ function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): I
     yield `${record.count} times in the same way, from ${formatRfc3339Seconds(atMs)} to ${formatRfc3339Seconds(lastMs)}.`;
   const others = rejections.filter((each) => each !== group);
   const otherReasons = [...new Set(others.map((each) => each.record.reason))].sort();
-  if (others.length === 0) yield 'The logs show no other violation on this lock.';
-  else yield `This lock had ${describeCount(others, 'other violation')}: ${otherReasons.join(', ')}.`;
+  if (others.length > 0)
+    yield `This lock had ${describeCount(others, 'other violation')}: ${otherReasons.join(', ')}.`;
 }
 
-function advice(rejection: LoggedViolation, entries: readonly LockLogEntry[]): readonly string[] {
-  const { record } = rejection;
-  const stranger = userWhoFreedLock(rejection, entries);
-  if (stranger !== null)
-    return [
-      `This standby only had to wait: ${shortUsername(stranger)} had deleted or emptied the lock while it was held.`,
-    ];
-  if (isDuplicateIdentityRejection(record))
-    return [`The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`];
-  if (record.reason === 'PrematureRecreation')
-    return [
-      'Every honest candidate tries this once a held lock is deleted or emptied. Find out who did that.',
-    ];
-  return [remedyForReason(record.reason) ?? 'To find out whether the writer or the policy is wrong, run:'];
-}
+/** What helps against the rules that protect a holder. The others have a remedy of their own, or none. */
+const adviceByReason = {
+  PrematureTakeover:
+    'A candidate must wait until the lease expires. If this writer is one, check its clock and its lease duration.',
+  ForeignRelease: 'Only the holder may release its lock. To get another leader, stop the holder’s pod.',
+};
 
-function* commands({ record: { lockKind, name, namespace } }: LoggedViolation): Iterable<string> {
+/** Says what helps, with at most one command. */
+function advice({ record }: LoggedViolation): Omit<Chapter, 'title'> {
+  const { reason, requester, freedBy, lockKind, name, namespace } = record;
   const lock = [`${lockKind.toLowerCase()}/${name}`, '-n', namespace];
-  yield shellStep`lockwarden explain ${lock}`;
-  yield shellStep`lockwarden review timeline ${lock} --cluster`;
-  yield shellStep`kubectl get ${lock} -o yaml --show-managed-fields`;
+  const culprit = culpritOf(record);
+  if (culprit !== null)
+    return {
+      sentences: [
+        adviceAgainstDeleting([culprit]),
+        `${accountOf(requester)} only had to wait, and needs no exemption.`,
+      ],
+    };
+  if (reason === 'LiveLockDeleted' && record.enforcement === 'Deny')
+    return { sentences: ['The lock was kept. If it must go, stop its holder first.'] };
+  if (reason === 'LiveLockDeleted' || freedBy === requester)
+    return { sentences: [adviceAgainstDeleting([requester])] };
+  if (isDuplicateIdentityRejection(record))
+    return {
+      sentences: [`The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`],
+    };
+  if (reason === 'PrematureRecreation')
+    return {
+      sentences: [
+        'Every honest candidate tries this once a held lock is deleted or emptied. To see who did that:',
+      ],
+      lines: [shellStep`lockwarden review timeline ${lock} --cluster`],
+    };
+  const remedy = remedyForReason(reason) ?? textAt(adviceByReason, reason);
+  return {
+    sentences: [remedy, 'To see what this lock allows:'].filter((each) => each !== ''),
+    lines: [shellStep`lockwarden explain ${lock}`],
+  };
 }

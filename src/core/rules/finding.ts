@@ -12,6 +12,8 @@ export interface RuleFinding {
   /** A lower-case phrase that the message adds in parentheses. May be empty. */
   readonly detail: string;
   readonly atMost?: Enforcement;
+  /** The user who had deleted or emptied the lock, if the finding is about that and the user is known. */
+  readonly freedBy?: string;
   /** The policy to name, if the rule alone does not determine it. */
   readonly policy?: string | undefined;
 }

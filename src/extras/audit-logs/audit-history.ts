@@ -1,4 +1,5 @@
 /** Reconstructs who held each lock when from the successful writes in an audit log, which must come in time order. It never throws. */
+import { serviceAccountOf } from '../../core/holder/identity.ts';
 import { isIdentityOfOnePod } from '../../core/holder/identity.ts';
 import { describeLock, emptyLockRecord, type LockRef } from '../../core/lock.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
@@ -169,7 +170,7 @@ export function auditedClientOf({ impersonatedUser, user, sourceIPs, userAgent }
 
 function tokenPodOf({ username, extra }: AuditEvent['user']): PodBoundToToken | null {
   const name = extra[podNameKey]?.[0] ?? '';
-  const namespace = name === '' ? undefined : /^system:serviceaccount:([^:]+):/.exec(username)?.[1];
+  const namespace = name === '' ? undefined : serviceAccountOf({ username })?.namespace;
   if (namespace === undefined) return null;
   const uid = extra[podUidKey]?.[0] ?? '';
   return { namespace, name, id: `${namespace}/${name} ${uid}` };

@@ -172,12 +172,10 @@ function rejectionPager(
 function rejectionStory(rejection: LoggedViolation, { entries, observed = [] }: ShownLock): string {
   const losses = observed.map(({ loss }) => loss);
   const { chapters } = explainRejection(rejection, entries, losses, lossExplainer);
-  const definitions = chapters.map(({ title, sentences, lines = [] }) => {
-    // Only the first sentence about the rule is shown. The rest quotes docs/reference/rules.md and repeats earlier sections.
-    const text =
-      title === 'Rule'
-        ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(rejection.record.rule)})`
-        : sentences.map(backticksToHtmlCode).join(' ');
+  // The client’s message repeats the other chapters.
+  const shown = chapters.filter(({ title }) => title !== 'Message');
+  const definitions = shown.map(({ title, sentences, lines = [] }) => {
+    const text = sentences.map(backticksToHtmlCode).join(' ');
     return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre tabindex="0">${escapeHtml(line)}</pre>`).join('')}</dd>`;
   });
   return `<h2>${escapeHtml(rejection.record.reason)} <small>${describeOutcome(rejection)}, ${formatMoment(rejection.atMs)}</small></h2><dl>${definitions.join('')}</dl>`;

@@ -175,6 +175,7 @@ export function parseSummary(configMap: ConfigMap): ActivitySummary | null {
  */
 export function violationRowKeyOf(record: JsonObject): string {
   return (
-    writerKeyOf(record) + JSON.stringify([...identityKeys, 'instance'].map((key) => record[key] ?? null))
+    writerKeyOf(record) +
+    JSON.stringify([...identityKeys, 'freedBy', 'instance'].map((key) => record[key] ?? null))
   );
 }

@@ -1,6 +1,6 @@
 /** Tells a theft that a policy lets pass from a takeover that is early by design, and follows it until it is stored. Pure. */
 import type { Decision, Violation } from '../../core/decision.ts';
-import type { LockRecord, LockWrite } from '../../core/lock.ts';
+import type { LockRecord, LockRef, LockWrite } from '../../core/lock.ts';
 import { matchesAnyName } from '../../core/names/known-programs.ts';
 import { compatibleProfile, reasonsWith } from '../../core/reasons.ts';
 import { isIstioLock, unenforcedLockNames } from '../../policy/built-in.ts';
@@ -11,7 +11,9 @@ export const theftMessage = 'lock stolen';
  * The violations that are part of a theft: each takes a live lock, or opens it to the next candidate. A deletion does not, because the
  * lease outlives the object. Nor does a write that only gets a warning by default.
  */
-const theftReasons = reasonsWith('stopsTheft').filter((reason) => compatibleProfile[reason] === 'Deny');
+export const theftReasons = reasonsWith('stopsTheft').filter(
+  (reason) => compatibleProfile[reason] === 'Deny',
+);
 
 /** The violation for which `Deny` would have rejected an allowed write as part of a theft. */
 export function theftIn(
@@ -21,9 +23,12 @@ export function theftIn(
   if (outcome === 'Deny' || dryRun) return null;
   const found = violations.find(({ reason, isCapped }) => isCapped !== true && theftReasons.includes(reason));
   if (found === undefined) return null;
-  const isEarlyByDesign =
-    isOfCamel === true || isIstioLock(lock) || matchesAnyName(unenforcedLockNames, lock.name);
-  return isEarlyByDesign ? null : found;
+  return isOfCamel === true || isEarlyByName(lock) ? null : found;
+}
+
+/** Whether a lock's name shows that its program takes over early by design. */
+export function isEarlyByName(lock: LockRef): boolean {
+  return isIstioLock(lock) || matchesAnyName(unenforcedLockNames, lock.name);
 }
 
 /** An allowed write that takes a live lock, or opens it to the next candidate. It is followed until its fate is known. */

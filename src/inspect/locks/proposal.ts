@@ -3,8 +3,10 @@
  *
  * INVARIANT: a proposal never exempts a user that may be a candidate, and never relaxes a rule against theft for an unknown writer. All
  * candidates usually share one user, so the lock would have no protection left. The exceptions are a takeover that is early by design, and
- * one that the user asks about.
+ * one that the user asks about. Whoever takes a lock that somebody else has freed counts as a candidate.
  */
+import { accountOf } from '../../core/holder/identity.ts';
+import { otherUserWhoFreed } from '../../enforcing/culprit.ts';
 import { lastingStaleClause } from '../../core/clauses.ts';
 import { withoutUuids } from '../../core/holder/pod-names.ts';
 import type { LockRef } from '../../core/lock.ts';
@@ -18,7 +20,7 @@ import { candidacyOf, isServiceAccount, type Write } from './candidacy.ts';
 import { sortedUnion } from '../../features/stand-in/scope.ts';
 
 export interface RejectedWrite
-  extends Write, Partial<Pick<RejectionRecord, 'remainingMaxMs' | 'leaseDurationMs' | 'rule'>> {
+  extends Write, Partial<Pick<RejectionRecord, 'remainingMaxMs' | 'leaseDurationMs' | 'rule' | 'freedBy'>> {
   readonly reasons: readonly ViolationReason[];
 }
 
@@ -92,6 +94,7 @@ export function propose<W extends RejectedWrite>(writes: readonly W[], facts: Lo
   // An exemption is for a user, so one write of a candidate counts for all its writes.
   for (const [user, ofUser] of Map.groupBy(writes, ({ requester }) => requester)) {
     const roles = new Set(ofUser.map((write) => candidacyOf(write, facts.holders, facts.hasEveryWrite)));
+    if (ofUser.some((write) => otherUserWhoFreed(write) !== null)) roles.add('candidate');
     if (facts.mayBeCandidates?.includes(user)) roles.add('unknown');
     const role = (['candidate', 'unknown'] as const).find((each) => roles.has(each)) ?? 'outsider';
     for (const write of ofUser) {
@@ -116,6 +119,9 @@ function remedyFor(
   const { requester: user, reasons } = write;
   // The log cuts a long user name with `…`, and escapes odd characters. A policy with such a name would not match the user.
   if (reasons.length === 0 || /…$|\\u\{/.test(user)) return { why: 'its record cannot be read in full' };
+  const culprit = reasons.includes('PrematureRecreation') ? otherUserWhoFreed(write) : null;
+  if (culprit !== null)
+    return { why: `${accountOf(culprit)} had freed the held lock, so it only has to wait`, isWanted: true };
   const isAllowedNow = reasons.includes('PrematureTakeover') && isWithinTolerance(write, toleranceMs);
   if (isAllowedNow && role !== 'outsider' && !isEarlyByDesign) {
     const others = reasons.filter((reason) => reason !== 'PrematureTakeover');

@@ -1,4 +1,5 @@
 /** Merges a logged rejection with the later lines that count its repeats, and words it for display. */
+import { accountOf } from '../../core/holder/identity.ts';
 import { asStringList } from '../../general/json.ts';
 import { mergeRecords, replayReplicaName } from '../../webhook/log/record.ts';
 import { isSecondPodViolation } from '../../symptoms/shared-identity.ts';
@@ -66,13 +67,17 @@ export function describeOutcome({ record }: Pick<LoggedViolation, 'record'>): st
   return record.dryRun ? `${outcome} (dry run)` : outcome;
 }
 
-export function describeWriter({ pod, requester }: Pick<Violation, 'pod' | 'requester'>): string {
-  return pod ?? shortUsername(requester);
-}
-
-/** Shortens `system:serviceaccount:NS:NAME` to `serviceaccount NS/NAME`. */
-export function shortUsername(requester: string): string {
-  return requester.replace(/^system:serviceaccount:([^:]+):/, 'serviceaccount $1/');
+/** Names a writer by its account, with its pod as a detail, as in `ops/janitor (pod audit-1-gd9vh)`. */
+export function describeWriter({
+  pod,
+  requester,
+}: {
+  readonly pod: string | null;
+  readonly requester: string | null;
+}): string {
+  const account = accountOf(requester ?? '');
+  if (pod === null) return account;
+  return account === '' ? `pod ${pod}` : `${account} (pod ${pod})`;
 }
 
 /**
@@ -84,19 +89,4 @@ export function isDuplicateIdentityRejection(record: Violation): boolean {
     record.alsoViolated.includes('DuplicateIdentity') &&
     !asStringList(record.neverRefusedFor).includes('DuplicateIdentity');
   return isSecondPodViolation(record) || (record.enforcement === 'Deny' && isSecondary);
-}
-
-/** The other user who had deleted or emptied the lock, if that is the only reason against a pod's write. */
-export function userWhoFreedLock(
-  { record, lastMs }: LoggedViolation,
-  entries: readonly LockLogEntry[],
-): string | null {
-  if (record.reason !== 'PrematureRecreation' || record.alsoViolated.length > 0 || record.pod === null)
-    return null;
-  const [last] = entries
-    .filter((each) => each.kind === 'change' && each.record.newHolder === null)
-    .filter((each) => each.record.holder === record.holder && each.atMs <= lastMs)
-    .sort((a, b) => b.atMs - a.atMs);
-  const user = last?.record.requester ?? '';
-  return user === '' || user === record.requester ? null : user;
 }

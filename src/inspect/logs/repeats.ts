@@ -3,7 +3,7 @@
  * log is complete up to its end, unless it has a violation shortly before that, or more repeats than its rate allows. Pure.
  */
 import type { CoverageGap, TimePeriod } from '../../features/summary/coverage.ts';
-import { setInLruMap } from '../../general/lru.ts';
+import { setInLargeLruMap } from '../../general/lru.ts';
 import { groupsMaxDefault, repeatIntervalMs, reportRate } from '../../webhook/log/deduplicator.ts';
 import type { CoverageQuery } from './coverage.ts';
 import type { LoggedViolation } from './entry.ts';
@@ -36,7 +36,7 @@ export class AwaitedRepeats {
       run ?? record.instance,
       () => new Map<string, number>(),
     );
-    setInLruMap(
+    setInLargeLruMap(
       lastWrites,
       record.reviewUid,
       Math.max(lastMs, lastWrites.get(record.reviewUid) ?? 0),
@@ -65,7 +65,9 @@ export class AwaitedRepeats {
   #backlogs({ nowMs }: CoverageQuery): readonly CoverageGap[] {
     return [...this.#lastWrites].flatMap(([run, lastWrites]): CoverageGap[] => {
       const endMs = typeof run === 'string' ? nowMs : run.toMs;
-      const recent = [...lastWrites.values()].filter((ms) => ms > endMs - repeatWindowMs);
+      const recent = [...lastWrites.values()]
+        .slice(-groupsMaxDefault)
+        .filter((ms) => ms > endMs - repeatWindowMs);
       const lateMs = delayAmongMs(recent.length);
       const toMs = Math.max(...recent) + 2 * lateMs;
       if (recent.length <= punctualMax || toMs <= endMs) return [];

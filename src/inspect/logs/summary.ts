@@ -14,6 +14,11 @@ import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 import { heartbeatLocation, readIfPermitted } from '../cluster/reading/installation.ts';
 import { listReplicaPods, type ReadScope } from '../cluster/reading/read.ts';
 import { coverageOfCluster, presentOutageOf } from './coverage.ts';
+import { savedViolationsIn } from '../../features/summary/saved.ts';
+import { loggedLockName } from '../../webhook/log/record.ts';
+import type { LoggedViolation } from './entry.ts';
+import { freesLock, mayShowCulprit, userWhoFreedLock } from './freeings.ts';
+import { totalsOfSummary } from './totals.ts';
 import { readLogPeriods, replicaPodOf } from './pod-logs.ts';
 import { parseLossWithFacts, type LossWithFacts } from '../../symptoms/loss-record.ts';
 
@@ -45,6 +50,8 @@ export async function readSummary(
 
 interface StoredLosses extends Outcome {
   readonly observed: readonly LossWithFacts[];
+  /** The violations for which `mayShowCulprit` holds. */
+  readonly freeings: readonly LoggedViolation[];
   readonly coverage: TimeCoverage;
   /** The parts of the period in which replicas did not watch ConfigMap and Endpoints locks. */
   readonly leasesOnly: readonly TimePeriod[];
@@ -64,12 +71,27 @@ export async function readStoredLockLosses(
   const logs = await Promise.all(
     pods.map((pod) => readLogPeriods(client, replicaPodOf(pod, ownNamespace), { withPrevious: true })),
   );
+  const violations = totalsOfSummary(savedViolationsIn(summary, { namespace: null, sinceMs: null }));
   return {
     ...outcome,
-    observed: summary.incidents.flatMap(({ observed }) => parseLossWithFacts(observed) ?? []),
+    observed: lossesIn(summary, violations),
+    freeings: violations.filter(mayShowCulprit),
     coverage: coverageOfCluster({ summary, logs }, { fromMs, nowMs, namespace, of: 'incidents' }),
     leasesOnly: clipPeriods({ fromMs, toMs: nowMs }, stored.leasesOnlyPeriodsIn(summary)),
   };
+}
+
+/** The stored losses. If one does not say who freed its lock, the summary's violations may. */
+function lossesIn(summary: Summary, violations: readonly LoggedViolation[]): readonly LossWithFacts[] {
+  const freeings = Map.groupBy(violations.filter(freesLock), ({ record }) => loggedLockName(record));
+  const stored = summary.incidents.flatMap(({ observed }) => parseLossWithFacts(observed) ?? []);
+  return stored.map(({ loss, facts }) => {
+    const { lock, holder, releaser, releasedMs } = loss;
+    if (releaser === null || releasedMs === null) return { loss, facts };
+    const term = { holder, fromMs: releasedMs, toMs: releasedMs };
+    const freedBy = loss.freedBy ?? userWhoFreedLock(term, freeings.get(lock) ?? []);
+    return { loss: freedBy === null ? loss : { ...loss, freedBy }, facts };
+  });
 }
 
 /**

@@ -2,12 +2,12 @@
  * A theft that a policy lets pass is logged twice: as a violation at the level `info`, and as a theft at `warn`. This finds the thefts
  * whose violations a saved log lacks, so that reports can list them all the same.
  */
-import { setInLruMap } from '../../general/lru.ts';
+import { setInLargeLruMap } from '../../general/lru.ts';
 import { loggedLockKey, type LoggedViolation } from './entry.ts';
 import { concurrentMs } from './outcomes.ts';
 
 /** LIMIT: bounds the memory. A theft whose violation is forgotten is listed twice. */
-const keptMax = 50_000;
+const keptMin = 50_000;
 
 export class LoggedThefts {
   readonly #thefts = new Map<string, LoggedViolation>();
@@ -18,7 +18,7 @@ export class LoggedThefts {
   addTheft(theft: LoggedViolation): void {
     const { reviewUid } = theft.record;
     if (!this.#reviews.has(reviewUid))
-      setInLruMap(this.#thefts, reviewUid || seriesOf(theft), theft, keptMax);
+      setInLargeLruMap(this.#thefts, reviewUid || seriesOf(theft), theft, keptMin);
   }
 
   addViolation(violation: LoggedViolation): void {
@@ -27,8 +27,8 @@ export class LoggedThefts {
     const series = seriesOf(violation);
     const lastMs = Math.max(violation.lastMs, this.#repeatedMs.get(series) ?? 0);
     if (this.#reviews.has(reviewUid) || violation.record.count > 1)
-      setInLruMap(this.#repeatedMs, series, lastMs, keptMax);
-    if (reviewUid !== '') setInLruMap(this.#reviews, reviewUid, true, keptMax);
+      setInLargeLruMap(this.#repeatedMs, series, lastMs, keptMin);
+    if (reviewUid !== '') setInLargeLruMap(this.#reviews, reviewUid, true, keptMin);
     this.#thefts.delete(reviewUid);
   }
 

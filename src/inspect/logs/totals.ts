@@ -2,6 +2,7 @@
  * Counts each write once if several sources have it. A *total* is a violation from a saved report or the summary: unlike a line of a log,
  * it may add up writes that other entries have too, even under other uids. In doubt, a write is taken to be in both. Pure.
  */
+import { TimeSortedList } from '../../general/time-sorted-list.ts';
 import { isObject, listAt, objectAt } from '../../general/json.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import { identityKeys, severalIdentities } from '../../webhook/log/identities.ts';
@@ -17,9 +18,9 @@ export function asTotals(
   violations: readonly LoggedViolation[],
   withChanges: readonly TimePeriod[] = [],
 ): readonly LoggedViolation[] {
-  const byWriter = Map.groupBy(violations, writerOf);
+  const byWriter = new Map([...Map.groupBy(violations, writerOf)].map(([key, own]) => [key, new Spans(own)]));
   return violations.map((violation) => {
-    const alike = byWriter.get(writerOf(violation))?.filter((other) => mayShareWrites(violation, other));
+    const alike = byWriter.get(writerOf(violation))?.alike(violation);
     const hasChanges = withChanges.some(
       ({ fromMs, toMs }) => fromMs <= violation.atMs && violation.lastMs <= toMs,
     );
@@ -42,22 +43,21 @@ type Rest = readonly [total: LockLogEntry, rest: readonly LoggedViolation[]];
 
 /** What is left of each total. Short ones are counted first, because they date their writes best. */
 function restsOfWriter(violations: readonly LoggedViolation[]): readonly Rest[] {
-  const counted = violations.filter(({ total }) => total === undefined);
+  const counted = new Spans(violations.filter(({ total }) => total === undefined));
   const totals = violations.filter(({ total }) => total !== undefined);
   const rests: Rest[] = [];
   for (const total of totals.sort((a, b) => a.lastMs - a.atMs - (b.lastMs - b.atMs))) {
-    const count = uncountedIn(total, counted);
+    const count = uncountedIn(total, counted.alike(total));
     const rest = count > 0 ? [{ ...total, record: { ...total.record, count } }] : [];
-    counted.push(...rest);
+    for (const each of rest) counted.add(each);
     rests.push([total, rest]);
   }
   return rests;
 }
 
-/** The number of a total's writes that are certainly not among `counted`. */
-function uncountedIn(violation: LoggedViolation, counted: readonly LoggedViolation[]): number {
+/** The number of a total's writes that are certainly not among those of `alike`. */
+function uncountedIn(violation: LoggedViolation, alike: readonly LoggedViolation[]): number {
   const { atMs, lastMs, record, total } = violation;
-  const alike = counted.filter((other) => mayShareWrites(violation, other));
   const repeats = alike.filter((other) => repeatKey(other) === repeatKey(violation));
   const beyondRepeats = record.count - countWrites(repeats);
   const beyondAlike = (total?.alikeCount ?? record.count) - countWrites(alike);
@@ -76,6 +76,30 @@ function mayShareWrites(a: LoggedViolation, b: LoggedViolation): boolean {
   if (a.lastMs < b.atMs || b.lastMs < a.atMs) return false;
   const isMixed = identityKeys.some((key) => [a.record[key], b.record[key]].includes(severalIdentities));
   return isMixed || [...identityKeys, 'instance'].every((key) => a.record[key] === b.record[key]);
+}
+
+/** The violations of one writer, indexed by time, because a saved report may have 10,000 of them. */
+class Spans {
+  /** By a power of two that exceeds their length. Otherwise one long violation would widen every search. */
+  readonly #byLength = new Map<number, TimeSortedList<LoggedViolation>>();
+
+  constructor(violations: readonly LoggedViolation[]) {
+    for (const each of violations) this.add(each);
+  }
+
+  add(violation: LoggedViolation): void {
+    const boundMs = 2 ** Math.ceil(Math.log2(violation.lastMs - violation.atMs + 2));
+    const create = () => new TimeSortedList<LoggedViolation>([], ({ atMs }) => atMs);
+    this.#byLength.getOrInsertComputed(boundMs, create).add(violation);
+  }
+
+  /** Those that may count a write of this violation. */
+  alike(violation: LoggedViolation): readonly LoggedViolation[] {
+    const { atMs, lastMs } = violation;
+    return [...this.#byLength].flatMap(([boundMs, list]) =>
+      list.between(atMs - boundMs, lastMs).filter((other) => mayShareWrites(violation, other)),
+    );
+  }
 }
 
 /** Parses the summary's violations as `savedViolationsIn` gives them, into one total for each span of time. */

@@ -72,6 +72,11 @@ export const rejectionRecordSchema = z.strictObject({
   requester: text.describe('User name of the requester.'),
   pod: textOrNull.describe('Pod that the requester’s token is bound to; null if none.'),
   podUid: textOrNull.describe('UID of that pod.'),
+  freedBy: text
+    .optional()
+    .describe(
+      'Only for a PrematureRecreation: the user who had deleted or emptied the lock, if that is known.',
+    ),
   fieldManager: text
     .optional()
     .describe('Only for a creation or update without a pod: the field manager that it names; empty if none.'),

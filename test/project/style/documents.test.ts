@@ -1,6 +1,6 @@
 /** Checks that the documents match the code. */
 import { describe, expect, it } from 'vitest';
-import { clauseTexts } from '../../../src/core/clauses.ts';
+import { clauseIds } from '../../../src/core/clauses.ts';
 import { compatibleProfile, reasonDescriptions, type ViolationReason } from '../../../src/core/reasons.ts';
 import { pages } from './pages.ts';
 import { files, read } from './tree.ts';
@@ -23,9 +23,7 @@ describe('docs/reference/rules.md', () => {
   );
 
   it('specifies every clause that the code can name', () => {
-    const named = Object.keys(clauseTexts);
-    expect(named.length).toBeGreaterThan(15);
-    expect(named.filter((clause) => !specified.has(clause))).toEqual([]);
+    expect(clauseIds.filter((clause) => !specified.has(clause))).toEqual([]);
   });
 
   it('has the clause that a fence names', () => {

@@ -230,7 +230,9 @@ describe.each([
   it('says who has deleted the lock, and how long to wait', () => {
     const write = named(create(stored(record({ holder: 'b' }), t0 + 3000, 'b')));
     const endedBy = 'system:serviceaccount:ops:janitor';
-    const message = messageOf(write, facts({ tombstone: { ...tombstone, state: held, endedBy } }));
+    const deleted = facts({ tombstone: { ...tombstone, state: held, endedBy } });
+    expect(decide(write, deleted, builtInDefaults).violations[0]?.freedBy).toBe(endedBy);
+    const message = messageOf(write, deleted);
     expect(message).toMatch(
       /deleted by `ops\/janitor` while held; .*; expires in at most 13\d s; waiting is right; \[/,
     );

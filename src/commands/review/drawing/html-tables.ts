@@ -1,6 +1,6 @@
 /** The tables of a lock's timeline in HTML: its holders, its lost leaders and its rejections. */
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
-import { describeOutcome, describeWriter, shortUsername } from '../../../inspect/logs/rejections.ts';
+import { describeOutcome, describeWriter } from '../../../inspect/logs/rejections.ts';
 import type { LockTimeline } from '../../../inspect/logs/timeline.ts';
 import { backticksToHtmlCode, escapeHtml, holderNamerOf, nameToHtml } from './html-text.ts';
 import { formatSpanTimes, spanLabelOf } from './layout.ts';
@@ -15,7 +15,7 @@ export function renderHolderTable(timeline: LockTimeline): string {
     To: (span) => unbroken(formatSpanTimes(span, timeline).to),
     For: (span) => unbroken(formatSpanTimes(span, timeline).length),
     Holder: (span) => nameToHtml(nameOf(spanLabelOf(span))),
-    'Written by': (span) => nameToHtml(span.pod ?? shortUsername(span.requester ?? '')),
+    'Written by': (span) => nameToHtml(describeWriter(span)),
   });
   if (timeline.incidents.length === 0) return holders;
   const incidents = table(timeline.incidents, {

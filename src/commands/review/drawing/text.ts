@@ -1,4 +1,5 @@
 /** Draws a lock's timeline as text for a terminal. */
+import { accountOf } from '../../../core/holder/identity.ts';
 import { enforcementActions } from '../../../core/reasons.ts';
 import { shellStep } from '../../../text/print/advice.ts';
 import { shortenHolder } from '../../../text/print/cells.ts';
@@ -14,7 +15,7 @@ import { padToWidth, textWidth, truncateMiddle } from '../../../text/print/width
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { describeCoverage, type TimeCoverage } from '../../../features/summary/coverage.ts';
 import { lockDisplayName } from '../../../inspect/logs/entry.ts';
-import { outcomeLabels, outcomeColors, shortUsername } from '../../../inspect/logs/rejections.ts';
+import { outcomeLabels, outcomeColors } from '../../../inspect/logs/rejections.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
 import { rejectionTable } from '../../output/rejection-table.ts';
 import {
@@ -135,7 +136,7 @@ function tables(timeline: LockTimeline, width: number): string {
       ['TO', (span) => formatSpanTimes(span, timeline).to],
       ['FOR', (span) => formatSpanTimes(span, timeline).length],
       ['HOLDER', (span) => (span.cause === undefined ? nameOf(spanLabelOf(span)) : `(lost: ${span.cause})`)],
-      ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
+      ['WRITTEN BY', (span) => accountOf(span.requester ?? '-')],
     ],
     { fit: { width, shorten: ['HOLDER', 'WRITTEN BY'] } },
   );

@@ -1,4 +1,5 @@
 /** Describes the evidence about a loss in sentences for the user. Pure. */
+import { accountOf } from '../../../core/holder/identity.ts';
 import { inlineStep } from '../../../text/print/advice.ts';
 import { formatSeconds } from '../../../core/message.ts';
 import { formatTimeSpan } from '../../../core/time/span.ts';
@@ -123,14 +124,22 @@ function describeCandidate({ pod }: LockLoss): string {
 
 function describeFreeing(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
+  const who = loss.freedBy === undefined ? null : accountOf(loss.freedBy);
   // This does not say "somebody else", because the holder itself may have deleted it.
-  if (loss.releaser === 'deleter') return `It was deleted${when}.`;
+  if (loss.releaser === 'deleter')
+    return who === null ? `It was deleted${when}.` : `${who} deleted the lock${when}.`;
   // Whoever releases a lock chooses the note's words, and backticks would make them look like advice.
   if (loss.releaseNote !== undefined)
     return `It was released${when}. ${loss.releaseNote.replaceAll('`', "'")}.`;
   if (loss.releaser === 'lockwarden')
     return `It was released${when}, with ${inlineStep`lockwarden release`} or by fast failover; lockwarden’s log says by whom and why.`;
-  return `Somebody else released it${when}.`;
+  return who === null ? `Somebody else released it${when}.` : `${who} released the lock${when}.`;
+}
+
+/** Adds to a sentence who freed the lock. A known culprit comes first. */
+function withFreeing(sentence: string, loss: LockLoss): string {
+  const isNamed = loss.freedBy !== undefined && loss.releaser !== 'lockwarden';
+  return isNamed ? `${describeFreeing(loss)} ${sentence}` : `${sentence} ${describeFreeing(loss)}`;
 }
 
 function describeLastRenewal(loss: LockLoss): string {
@@ -142,9 +151,11 @@ function describeLastRenewal(loss: LockLoss): string {
 const endings: Readonly<Record<LockLoss['ending'], (loss: LockLoss) => string>> = {
   released: (loss) =>
     `${loss.releaserPod === null ? describeHolder(loss) : `The pod ${loss.releaserPod}`} released the lock${at(loss.releasedMs ?? loss.atMs)}.`,
-  freed: (loss) => `${describeLastRenewal(loss)}. ${describeFreeing(loss)}`,
-  taken: (loss) =>
-    `${describeLastRenewal(loss)}, and the lease was still live when the lock was taken.${loss.releaser === null ? '' : ` ${describeFreeing(loss)}`}`,
+  freed: (loss) => withFreeing(`${describeLastRenewal(loss)}.`, loss),
+  taken(loss) {
+    const sentence = `${describeLastRenewal(loss)}, and the lease was still live when the lock was taken.`;
+    return loss.releaser === null ? sentence : withFreeing(sentence, loss);
+  },
   expired: (loss) => `${describeLastRenewal(loss)}, and the lease expired.`,
   paused: (loss) => `${describeLastRenewal(loss)}, and then renewals stopped.`,
   gaveUp: (loss) =>

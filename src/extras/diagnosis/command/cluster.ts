@@ -40,6 +40,7 @@ import {
 import type { ClusterReader } from '../../../inspect/cluster/reading/cluster-reader.ts';
 import { addReleasers } from '../findings/brief-diagnosis.ts';
 import { readStoredLockLosses } from '../../../inspect/logs/summary.ts';
+import type { LoggedEvidence } from './log-evidence.ts';
 import { forEachConcurrently } from './for-each.ts';
 import { likelyCandidatesFirst, sketchPod } from './likely-pods.ts';
 import { holdersInNamespace, listLeasesElsewhere } from './locks-elsewhere.ts';
@@ -103,7 +104,7 @@ export class ClusterEvidenceReader {
   /** The consequences of denied reads that a caveat already names. */
   readonly #warnedOf = new Set<string>();
   readonly #question: ClusterQuestion;
-  readonly #evidence: DiagnosisEvidence;
+  readonly #evidence: LoggedEvidence;
   /** Whether lockwarden has any pod. Null if the user may not list its pods. */
   #hasReplicas: boolean | null = null;
 
@@ -270,11 +271,15 @@ export class ClusterEvidenceReader {
   /** Reads the losses that the replicas have stored in a ConfigMap, which outlive their logs. */
   async #readSummary(): Promise<void> {
     const { ownNamespace, sinceAgoMs } = this.#question;
-    const { observed, coverage, leasesOnly, isFound, caveats } = await readStoredLockLosses(this.#question, {
-      fromMs: this.nowMs - sinceAgoMs,
-      toMs: this.nowMs,
-    });
+    const { observed, freeings, coverage, leasesOnly, isFound, caveats } = await readStoredLockLosses(
+      this.#question,
+      {
+        fromMs: this.nowMs - sinceAgoMs,
+        toMs: this.nowMs,
+      },
+    );
     for (const each of observed) addLossEvidence(this.#evidence, each);
+    (this.#evidence.freeings ??= []).push(...freeings);
     const older = [...this.holders.keys()].filter((lock) => parseLockRef(lock).kind !== 'Lease');
     const isUnwatched = older.length > 0 && leasesOnly.length > 0;
     this.coverage =

@@ -93,6 +93,7 @@ function scopeOf({
 function dataOf({
   sinceMs,
   incidents,
+  culprits,
   findings,
   abandoned,
   work,
@@ -106,6 +107,7 @@ function dataOf({
   return {
     since: sinceMs === null ? null : formatRfc3339Seconds(sinceMs),
     incidents,
+    culprits,
     findings,
     abandoned: abandoned.map(({ lock, time, pod, abandoned: reason }) => ({ lock, time, pod, reason })),
     work: work && { concurrent: work.concurrent, writes: work.writes, resources: work.resources },

@@ -10,6 +10,7 @@ import { printable } from '../../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { describeCoverage, isFullyCovered, type TimeCoverage } from '../../../features/summary/coverage.ts';
 import { joinParagraphs } from '../../../commands/output/report-text.ts';
+import { culpritLines } from '../../../commands/review/culprits.ts';
 import { formatFirstFindings } from '../../../commands/output/finding-text.ts';
 import { formatIncidents, describeLossCounts, formatLossTime } from './incident-text.ts';
 import { workParagraphs, workHeadline } from './work-text.ts';
@@ -41,6 +42,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const ofIncidents = [shared, lost].flatMap((each) => formatIncidents(each, colour, withSteps));
   const paragraphs = [
     withProblemCount(firstLine({ ...report, incidents }, asked), findings, hasFoundFault),
+    culpritLines(report.culprits).join('\n'),
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
     formatFirstFindings(findings, createTextStyler(colour)).join('\n'),
     listOf(
@@ -67,7 +69,9 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
       ...(coverage === null || (hasFoundFault && !isWide) ? [] : seenLines(coverage)),
     ].join('\n'),
     listOf('Not known:', caveats, Infinity),
-    hasFoundFault ? moreRemedies(isWide ? [] : remedied.slice(0, -1)) : `Next: ${nextStep(report)}`,
+    hasFoundFault || report.culprits.length > 0
+      ? moreRemedies(isWide ? [] : remedied.slice(0, -1))
+      : `Next: ${nextStep(report)}`,
   ];
   return joinParagraphs(paragraphs.map((each) => each.trim()));
 }

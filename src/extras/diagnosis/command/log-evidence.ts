@@ -18,9 +18,16 @@ import {
   type LoggedViolation,
   type ParsedLogRecord,
 } from '../../../inspect/logs/entry.ts';
+import { mayShowCulprit } from '../../../inspect/logs/freeings.ts';
 import { outcomesOf } from '../../../inspect/logs/outcomes.ts';
 import { momentsOf, parseSavedReport } from '../../../inspect/logs/saved-report.ts';
 import { loggedLockName } from '../../../webhook/log/record.ts';
+
+/** The evidence of a command, which also reads lockwarden's violations. */
+export interface LoggedEvidence extends DiagnosisEvidence {
+  /** The violations for which `mayShowCulprit` holds. */
+  freeings?: LoggedViolation[];
+}
 
 /** A log as the JSON output of `diagnose` lists it. */
 export interface LogLineCounts {
@@ -141,7 +148,9 @@ export function addToEvidence(evidence: DiagnosisEvidence, record: LockRecord): 
 const knownFacts = new WeakMap<DiagnosisEvidence, Set<string>>();
 
 /** Adds only the facts that are new, because overlapping logs and saved reports show the same rejections. */
-function addViolationOnce(evidence: DiagnosisEvidence, { record }: LoggedViolation): void {
+function addViolationOnce(evidence: LoggedEvidence, violation: LoggedViolation): void {
+  const { record } = violation;
+  if (mayShowCulprit(violation)) (evidence.freeings ??= []).push(violation);
   const found = emptyEvidence();
   addViolationEvidence(found, record);
   evidence.losses.push(...found.losses);

@@ -1,6 +1,6 @@
 /** Keeps what lockwarden's logs say about locks in bounded memory, for logs of any length, number and order. */
 import { emptyEvidence } from '../../diagnosis/evidence/evidence.ts';
-import { addToEvidence, type LockRecord } from './log-evidence.ts';
+import { addToEvidence, type LockRecord, type LoggedEvidence } from './log-evidence.ts';
 import { loggedLockName } from '../../../webhook/log/record.ts';
 
 /** LIMIT: the diagnosis of this many takes about 40 MiB. A cluster logs a few hundred in a night. */
@@ -74,9 +74,9 @@ export class NewestRecords {
 /** Whether a record adds anything to a diagnosis. A rejected theft does not, and a log may have millions. */
 function isEvidence(record: LockRecord): boolean {
   if (record.kind !== 'rejection') return true;
-  const found = emptyEvidence();
+  const found: LoggedEvidence = emptyEvidence();
   addToEvidence(found, record);
-  return found.facts.length + found.losses.length > 0;
+  return found.facts.length + found.losses.length > 0 || found.freeings !== undefined;
 }
 
 function lockAndTimeOf(record: LockRecord): Omit<Dated, 'record'> {

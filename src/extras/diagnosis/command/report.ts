@@ -31,7 +31,10 @@ import { countWithNoun } from '../../../text/print/words.ts';
 import type { AuditLogSource } from '../../audit-logs/audit-log.ts';
 import { ClusterReader } from '../../../inspect/cluster/reading/cluster-reader.ts';
 import type { LockProblem } from '../../../inspect/locks/finding-codes.ts';
-import type { LogLineCounts } from './log-evidence.ts';
+import { culpritsIn, type Culprit } from '../../../commands/review/culprits.ts';
+import { withFreedBy } from '../../../inspect/logs/freeings.ts';
+import { loggedLockName } from '../../../webhook/log/record.ts';
+import type { LoggedEvidence, LogLineCounts } from './log-evidence.ts';
 import { ClusterEvidenceReader, type ClusterQuestion } from './cluster.ts';
 import { readFileEvidence, type FilesReading } from './files.ts';
 import { readLockProblems, findSharedLocks, withoutRepeats } from './findings.ts';
@@ -56,6 +59,8 @@ export interface DiagnosisReport extends LockLossDiagnosis {
   readonly sinceMs: number | null;
   /** The present problems of the locks, except those that an incident already reports. */
   readonly findings: readonly LockProblem[];
+  /** The users who freed held locks, so that candidates broke a rule, unless an incident is about that. */
+  readonly culprits: readonly Culprit[];
   readonly sources: readonly LogLineCounts[];
   readonly waiting: readonly WaitingCandidate[];
   readonly writers: readonly WriterRun[];
@@ -95,7 +100,7 @@ function isAskedAbout(lock: string, { scope, logs }: DiagnosisQuestion): boolean
 export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise<DiagnosisReport> {
   const { scope, logs, ownNamespace, clock } = question;
   const isWanted = (lock: string): boolean => isAskedAbout(lock, question);
-  const evidence = emptyEvidence();
+  const evidence: LoggedEvidence = emptyEvidence();
   const files = await readFilesInto(evidence, question, isWanted);
   // The cluster has not been read yet, so these losses are all from the files.
   const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
@@ -122,6 +127,12 @@ export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise
   const isBlocked =
     lockouts.some(isShown) || (cluster?.losses() ?? []).some(({ ending }) => ending === 'blocked');
   const isNameConfirmed = (work?.concurrent.length ?? 0) > 0 || isBlocked;
+  const deleted = new Set(incidents.filter(({ cause }) => cause === 'LockDeleted').map(({ lock }) => lock));
+  const { freeings = [] } = evidence;
+  const unreported = freeings.filter(({ record, lastMs }) => {
+    const lock = loggedLockName(record);
+    return lastMs >= fromMs && isShown({ lock }) && !deleted.has(lock);
+  });
   const period = sinceMs === null ? null : { fromMs, toMs: nowMs };
   return {
     sinceMs,
@@ -131,6 +142,7 @@ export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise
       [...findSharedLocks(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
       { incidents, abandoned },
     ),
+    culprits: culpritsIn(withFreedBy(unreported, freeings)),
     otherFailures: otherFailures.filter((each) => isShown(each) && !belongsToLockout(each, lockouts, lost)),
     // Without log files, a candidate counts as waiting for the lock only if its container still runs now.
     waiting: findWaitingCandidates(evidence, logs.length > 0 ? fromMs : nowMs, cluster?.holders).filter(

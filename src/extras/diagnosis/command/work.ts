@@ -1,5 +1,5 @@
 /** Reports from an audit log whether two pods of one workload were writing at once, and what the log lacks for that answer. */
-import { serviceAccountOf } from '../../../core/holder/identity.ts';
+import { accountOf, serviceAccountOf } from '../../../core/holder/identity.ts';
 import { isLockNameIncomplete, type PartialLockName } from '../../diagnosis/evidence/lock-names.ts';
 import { describeOverlap, type OverlapReport } from './concurrent-work.ts';
 import type { OverlapDetector, UserWrites } from '../audit/overlaps.ts';
@@ -71,7 +71,7 @@ function isAskedAbout({ user, locks }: UserWrites, { scope, isWanted, ownNamespa
 /** The caveats for users whose work the audit log does not show. An entry is false if its caveat does not apply. */
 function unseenWorkCaveats(writers: readonly UserWrites[], allWrites: number): readonly (string | false)[] {
   const usersIn = ([first, ...more]: readonly UserWrites[]): string =>
-    `${first?.user ?? 'these pods'}${more.length === 0 ? '' : ` and ${countWithNoun(more.length, 'other user')}`}`;
+    `${accountOf(first?.user ?? 'these pods')}${more.length === 0 ? '' : ` and ${countWithNoun(more.length, 'other user')}`}`;
   const unnamed = writers.filter(({ hasPodNames }) => !hasPodNames);
   const idle = writers.filter(({ hasPodNames, writes }) => hasPodNames && writes === 0);
   return [

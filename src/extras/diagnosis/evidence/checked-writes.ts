@@ -3,7 +3,7 @@
  * diagnose losses.
  */
 import { resolveHolderPod } from '../../../core/holder/holder-pod.ts';
-import { serviceAccountOf } from '../../../core/holder/identity.ts';
+import { accountOf, serviceAccountOf } from '../../../core/holder/identity.ts';
 import { containsPodName, workloadOf } from '../../../core/holder/pod-names.ts';
 import { printable } from '../../../text/print/text.ts';
 import { isSecondPodViolation } from '../../../symptoms/shared-identity.ts';
@@ -26,6 +26,7 @@ interface LoggedWrite {
 /** A log line about a write that broke a rule. */
 export interface LoggedViolatingWrite extends LoggedWrite {
   readonly enforcement: string;
+  readonly requester: string;
   readonly wouldBeHolder: string | null;
   /** The name of the sender's pod, from its ServiceAccount token. */
   readonly pod?: string | null;
@@ -123,7 +124,7 @@ export function addViolationEvidence(
   if (releaser === null) return;
   const atMs = Date.parse(record.firstSeen);
   const known = { lock: loggedLockName(record), holder: record.holder, atMs, releasedMs: atMs };
-  losses.push(newLoss({ ...known, ending: 'freed', releaser }));
+  losses.push(newLoss({ ...known, ending: 'freed', releaser, ...freedByOf(record) }));
 }
 
 /**
@@ -161,6 +162,7 @@ export function addChangeEvidence(
           releasedMs: changedMs,
           releaser: releaserOf(change),
           releaserPod: change.pod,
+          ...(ending === 'freed' && freedByOf(change)),
           ...releaseNoteOf(change),
         }
       : {
@@ -172,9 +174,15 @@ export function addChangeEvidence(
   );
 }
 
+function freedByOf({ requester }: { readonly requester: string }): Partial<LockLoss> {
+  return requester === '' ? {} : { freedBy: printable(requester, evidenceLengthMax) };
+}
+
 function releaseNoteOf({ requester, releaseReason }: LoggedHolderChange): Partial<LockLoss> {
   if (releaseReason === null) return {};
-  return { releaseNote: printable(`${requester} freed it by hand: ${releaseReason}`, evidenceLengthMax) };
+  return {
+    releaseNote: printable(`${accountOf(requester)} freed it by hand: ${releaseReason}`, evidenceLengthMax),
+  };
 }
 
 /** The requester's pod as `NAMESPACE/NAME`. The namespace is that of its ServiceAccount, and may not be the lock's. */

@@ -74,6 +74,8 @@ export function lossFromTerm(lock: string, term: LeadershipTerm, ending: LockLos
     releasedMs: release && term.endedMs,
     ...(ending === 'released' && termMs >= 0 && { termMs }),
     releaser: releasers[release?.by ?? 'holder'],
+    ...(release?.user !== undefined &&
+      release.by !== 'holder' && { freedBy: printable(release.user, evidenceLengthMax) }),
   });
 }
 

@@ -96,7 +96,10 @@ function isAbout(incident: LockLossIncident, { lock, sinceMs, refusedAtMs }: Obs
 function incidentOf(lockout: ObservedLockout): LockLossIncident {
   const { lock, reason, candidate, refusedAtMs, endedAtMs } = lockout;
   const sinceMs = Math.min(lockout.sinceMs, lockout.renewedAtMs ?? Infinity);
-  const who = candidate === null ? 'a candidate' : `the candidate ${printable(candidate, evidenceLengthMax)}`;
+  const who =
+    candidate === null
+      ? 'a candidate'
+      : `the candidate ${printable(accountOf(candidate), evidenceLengthMax)}`;
   return {
     lock,
     cause: 'BlockedByAdmission',

@@ -1,4 +1,6 @@
 /** The advice for each cause of a loss: what to change or, if the cause is unknown, which evidence would reveal it. Pure. */
+import { accountOf } from '../../../core/holder/identity.ts';
+import { adviceAgainstDeleting } from '../../../enforcing/culprit.ts';
 import { lockKindPatterns } from '../../../core/names/kind-names.ts';
 import { remedyForReason } from '../../../core/reasons.ts';
 import { annotationLockKinds } from '../../../core/lock.ts';
@@ -85,10 +87,14 @@ export const adviceByCause: Readonly<Record<LockLossCause, (around: Circumstance
       ? `${inlineStep`lockwarden review --cluster`} shows why ${describeAdmitter(admitter)} rejected, and ${inlineStep`lockwarden status`} whether that goes on.`
       : `Repair ${describeAdmitter(admitter)}, or exclude Leases from it.`;
   },
-  TakenEarly: ({ loss }) =>
-    loss.releaseNote !== undefined
-      ? 'Nothing, if the release was intended.'
-      : `${ifHandedOn(loss)}If ${loss.next?.holder ?? 'the new holder'} is a program, check its lease duration and its clock.${ifCamel(loss)} To see who is exempt, and which takeovers are rejected: ${inlineStep`lockwarden explain ${loss.lock}`}.`,
+  TakenEarly({ loss }) {
+    if (loss.releaseNote !== undefined) return 'Nothing, if the release was intended.';
+    const repair =
+      loss.freedBy === undefined
+        ? `${ifHandedOn(loss)}If ${loss.next?.holder ?? 'the new holder'} is a program, check its lease duration and its clock.${ifCamel(loss)}`
+        : `Stop ${accountOf(loss.freedBy)} from releasing locks that others hold.`;
+    return `${repair} To see who is exempt, and which takeovers are rejected: ${inlineStep`lockwarden explain ${loss.lock}`}.`;
+  },
   NoCandidate: () =>
     'Restart a pod only if it should lead. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is rejected.',
   ProbeFailed: () =>
@@ -105,8 +111,10 @@ export const adviceByCause: Readonly<Record<LockLossCause, (around: Circumstance
       : 'The namespace of the lock is missing or being deleted. Create it, or configure the program to keep its lock in its own namespace.',
   LockMissing: () =>
     'This client does not create its lock. Create it, and check that your deployment tool does not leave it out or prune it.',
-  LockDeleted: () =>
-    'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` rejects the deletion of a live lock.',
+  LockDeleted: ({ loss: { freedBy } }) =>
+    freedBy === undefined
+      ? 'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` rejects the deletion of a live lock.'
+      : adviceAgainstDeleting([freedBy]),
   SharedIdentity: () => uniqueIdentityAdvice,
   BrokenRecord: ({ loss }) => brokenRecordAdvice(loss.lock),
   InvalidLock: (around) => adviceForInvalidLock(clearestFailure(around)?.message ?? ''),

@@ -44,7 +44,7 @@ import { LossLookups } from './lookups.ts';
 import type { LockLossReporter } from './reporter.ts';
 import { peerLookupsMax, LatencySampler, type PeerCounts } from './latency-sampler.ts';
 import type { DiagnosisFact, LockLoss } from '../../../symptoms/loss.ts';
-import { loggedLockName } from '../../../webhook/log/record.ts';
+import { loggedLockName, short } from '../../../webhook/log/record.ts';
 import { guessWorkloadKey } from '../../../kube-client/pod-workloads.ts';
 
 interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'ownNamespace'> {
@@ -169,12 +169,17 @@ export class LockLossInvestigator extends Loop {
   }
 
   /** Remembers an allowed release or deletion by somebody else than the holder, which may explain a later loss. */
-  #noteForeignEnd({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
+  #noteForeignEnd({ lock, before, requester, dryRun }: LockWrite, { violations: [first] }: Decision): void {
     const by = first === undefined ? null : foreignReleaserOf({ ...first, dryRun });
     if (by === null || before === null) return;
     const tracked = this.#options.renewals.get(lock);
     if (tracked?.term != null)
-      troubleOf(tracked).foreignEnd = { by, atMs: this.#options.nowMs(), version: before.version };
+      troubleOf(tracked).foreignEnd = {
+        by,
+        user: short(requester.username),
+        atMs: this.#options.nowMs(),
+        version: before.version,
+      };
   }
 
   /** Opens a case for a loss. Null if too many are open. */

@@ -153,9 +153,9 @@ export class RenewalTracker {
  * appears.
  */
 function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null): TermHistory {
-  const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
+  const { by, user, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
   if (by !== 'deleter' || tracked.term === null || tracked.trouble?.vacancy !== null) return emptyHistory;
-  const watched = { by, isClockOff: false, wasLive: null };
+  const watched = { by, user, isClockOff: false, wasLive: null };
   const unknown = { record: null, client: null, pod: null };
   return nextHistory(tracked.history, {
     did: 'deleted',
@@ -198,10 +198,11 @@ function withTrouble(
   const { watched, isNext } = event;
   if (tracked.trouble === null || watched === undefined) return event;
   // The watch cannot tell the pods of one program apart. Only the admission request shows who sent a release.
-  const isForeign = watched.by === 'holder' && foreignEndAfter(before, tracked)?.by === 'stranger';
+  const foreignEnd = foreignEndAfter(before, tracked);
+  const by = watched.by === 'holder' ? 'stranger' : watched.by;
   return {
     ...event,
     isNext: isNext || tracked.trouble.vacancy?.isConfirmed === true,
-    watched: isForeign ? { ...watched, by: 'stranger' } : watched,
+    watched: foreignEnd?.by === 'stranger' ? { ...watched, by, user: foreignEnd.user } : watched,
   };
 }

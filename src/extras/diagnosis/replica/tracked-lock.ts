@@ -71,6 +71,7 @@ export interface LockTrouble {
 /** A release or deletion of a lock by somebody else than its holder. */
 export interface ForeignEnd {
   readonly by: 'stranger' | 'deleter';
+  readonly user: string;
   readonly atMs: number;
   /**
    * The version before the write, which matches the admission request to its watch event. A time could not: such a write may have no

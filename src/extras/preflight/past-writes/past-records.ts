@@ -41,6 +41,6 @@ export class PastViolationRecords {
 
 function keyOf(record: RejectionRecord): string {
   const lock = [record.lockKind, record.namespace, record.name];
-  const writer = [record.requester, record.pod, record.wouldBeHolder];
+  const writer = [record.requester, record.pod, record.wouldBeHolder, record.freedBy];
   return JSON.stringify([lock, writer, record.rule, record.reason, record.enforcement, record.dryRun]);
 }

@@ -1,4 +1,5 @@
 /** Formats the report of `lockwarden preflight` as text. */
+import { accountOf } from '../../../core/holder/identity.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { formatTimeSpan } from '../../../core/time/span.ts';
 import { quotedStepNote } from '../../../text/print/advice.ts';
@@ -16,7 +17,6 @@ import { countWithNoun, uncapitalised } from '../../../text/print/words.ts';
 import { isKindExcluded, type PreflightLock } from './lock-report.ts';
 import { adviceIfInstalled, type PreflightReport } from './preflight-report.ts';
 import { countWarnings, type RuleViolations } from '../../../inspect/locks/verdicts.ts';
-import { shortUsername } from '../../../inspect/logs/rejections.ts';
 import type { PreflightWatchReport } from './watch-cluster.ts';
 import { formatLockFindings, excludedLocksLine } from '../../../commands/output/finding-text.ts';
 import { lostLeadersSection } from '../../diagnosis/command/incident-text.ts';
@@ -159,7 +159,7 @@ function offenceLine(offence: RuleViolations, paint: TextStyler): string {
   const last = formatReportTime(lastAt);
   const times = count === 1 ? `once, at ${last}` : `${count} times, last at ${last}`;
   const condition = onlyIfPodRan === 0 ? '' : '; only if the holder’s pod still ran then';
-  return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}${count === 1 ? '' : '. The first'}:\n    ${printable(message)}`;
+  return `  ${what} ${times}, by ${by.map(accountOf).join(', ')}${condition}${count === 1 ? '' : '. The first'}:\n    ${printable(message)}`;
 }
 
 function suggestion(title: string, yaml: string): string {

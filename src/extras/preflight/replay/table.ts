@@ -1,4 +1,5 @@
 /** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV. */
+import { accountOf } from '../../../core/holder/identity.ts';
 import { inlineStep, shellStep } from '../../../text/print/advice.ts';
 import { formatData } from '../../../text/print/data.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
@@ -8,7 +9,6 @@ import type { ReplayReport } from './replay-report.ts';
 import type { PastViolationRecord } from '../past-writes/past-records.ts';
 import { lostLeadersSection } from '../../diagnosis/command/incident-text.ts';
 import type { LoggedViolation } from '../../../inspect/logs/entry.ts';
-import { describeWriter } from '../../../inspect/logs/rejections.ts';
 import { violationLogMessages, loggedLockName } from '../../../webhook/log/record.ts';
 import { printable } from '../../../text/print/text.ts';
 import { cellLengthMax, emptyCell } from '../../../text/print/cells.ts';
@@ -112,7 +112,7 @@ const columns: readonly Column<PastViolationRecord>[] = [
     ({ enforcement, dryRun }) => `${outcomes[enforcement]}${dryRun ? ' (dry run)' : ''}`,
     (each) => colourOfOutcome(rejectionOf(each)),
   ],
-  ['WHO', (record) => describeWriter(record)],
+  ['WHO', (record) => accountOf(record.requester)],
   ['COUNT', (record) => String(record.count)],
   ['FIRST', (record) => formatReportTime(record.firstSeen)],
   ['LAST', (record) => formatReportTime(record.lastSeen)],
@@ -123,7 +123,7 @@ const wideColumns: readonly Column<PastViolationRecord>[] = [
   ['POLICY', (record) => record.policy],
   ['HOLDER', (record) => record.holder ?? emptyCell],
   ['WOULD-BE HOLDER', (record) => record.wouldBeHolder ?? emptyCell],
-  ['REQUESTER', (record) => record.requester || emptyCell],
+  ['POD', (record) => record.pod ?? emptyCell],
   ['MANAGER', ({ manager }) => manager || emptyCell],
   ['AGENT', ({ agent }) => agent || emptyCell],
   ['EVIDENCE', (record) => record.evidence],

@@ -1,6 +1,7 @@
 /** What the commands propose for the writes of a story, checked with the real `decide`. */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { accountOf } from '../../../../src/core/holder/identity.ts';
 import { logPredictor, PolicyPredictor } from '../../../../src/commands/review/enforcing.ts';
 import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
 import { isAppointment } from '../../../../src/inspect/locks/candidacy.ts';
@@ -125,7 +126,9 @@ describe.each(allCasts)('candidates with %s', (cast) => {
     // Nothing tells two processes with one kubeconfig apart.
     const guarded = thefts.filter((act) => story.leader.pod !== null || act !== 'a standby releases');
     expect(story.with(out).rejected([...thefts, 'a person empties the lock'])).toEqual(guarded);
-    expect(err).toContain(`No policy for ${story.leader.username} on lease/team/election: it is a candidate`);
+    expect(err).toContain(
+      `No policy for ${accountOf(story.leader.username)} on lease/team/election: it is a candidate`,
+    );
   });
 
   it('are exempted only for one takeover that is asked about, which has its price', async () => {

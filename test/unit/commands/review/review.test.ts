@@ -14,9 +14,9 @@ describe('lockwarden review', () => {
     const files = [tempFile(second, 'another program', first.slice(0, 99)), '-'];
     const { out, err } = await run({ files, output: 'table' }, [first, second], { columns: 120 });
     expect(out.split('\n').slice(2, 6)).toEqual([
-      'TIME                  LOCK               HOLDER  WOULD-BE HOLDER  WHO  REASON             OUTCOME   COUNT',
-      '2026-03-01T03:01:00Z  lease/team/orders  a-0     b-0              b-0  PrematureTakeover  rejected  1',
-      '2026-03-01T03:02:00Z  lease/team/orders  a-0     b-0              b-0  PrematureTakeover  rejected  1',
+      'TIME                  LOCK               WHO             REASON             OUTCOME   COUNT',
+      '2026-03-01T03:01:00Z  lease/team/orders  team/candidate  PrematureTakeover  rejected  1',
+      '2026-03-01T03:02:00Z  lease/team/orders  team/candidate  PrematureTakeover  rejected  1',
       '',
     ]);
     expect(err).toBe('lockwarden: 1 of 5 lines cut short or incomplete: those records are missing\n');
@@ -118,7 +118,7 @@ describe('lockwarden review', () => {
   });
 
   it.each([false, true])('colours on a terminal only, and escapes control codes (-f: %s)', async (follow) => {
-    const lines = [rejectionLine('03:01:00', { pod: '\u001b]0;owned\u0007' })];
+    const lines = [rejectionLine('03:01:00', { requester: '\u001b]0;owned\u0007' })];
     const print = async (terminal = {}) => (await run({ output: 'table', follow }, lines, terminal)).out;
     expect(await print()).toContain('\\u{1b}]0;owned\\u{7}');
     expect(await print()).not.toContain('\u001b');

@@ -177,7 +177,7 @@ describe('what a saved list has seen', () => {
     });
     expect(await timelineOf(files, 'text')).toContain('a saved list of rejections has no changes of holder');
     const { out, err } = await show(files, 'text');
-    expect(out).toContain('The logs do not show since when.');
+    expect(out).toContain('`a-0` held it.');
     expect(err).toContain('changes of holder may be missing');
   });
 });

@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { clauseTexts } from '../../../../src/core/clauses.ts';
 import type { RejectionExplanation } from '../../../../src/commands/review/story.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../src/commands/review/show.ts';
-import { read } from '../../../project/style/tree.ts';
 import { fakeIo, sources } from '../../../support/commands/review.ts';
 import { at, changeLine, rejectionLine } from '../../../support/inspect/log-lines.ts';
 
@@ -39,24 +37,18 @@ describe('lockwarden review show', () => {
 
   it('names the writer, the holder, the evidence, the rule and the repeats', async () => {
     const chapters = await chaptersOf(...night);
+    expect(Object.keys(chapters).slice(0, 2)).toEqual(['What', 'Next']);
     expect(chapters).toMatchObject({
-      Who: 'The write came from the pod `b-0` (uid pod-b) as serviceaccount team/candidate. The replica `replica-0` checked it.',
-      Tried:
-        'It tried to take the lock over, with `b-0` as its holder. It was rejected: the API server stored nothing.',
+      What: 'team/candidate (pod b-0) tried to take the lock over, with `b-0` as its holder. It was rejected.',
       'Held by':
-        '`a-0` had held it since 2026-03-01T02:40:00Z, for 32m 3s, taken by the pod `a-0`. 7m 57s later, at 2026-03-01T03:20:00Z, the lock became free.',
-      Evidence:
-        'The API server’s timestamp dates the last renewal: 2 s to 2.1 s before the write, of a lease of 15 s. 12.9 s to 13 s of the lease remained; a candidate had to wait that long.',
-      Policy: 'No policy covered the lock: the built-in defaults applied.',
+        '`a-0` had held it since 2026-03-01T02:40:00Z, for 32m 3s. 12.9 s to 13 s of its lease of 15 s remained. 7m 57s later, at 2026-03-01T03:20:00Z, the lock became free.',
+      Rule: "PrematureTakeover: another identity takes the lock before the holder's lease has expired. The built-in defaults applied.",
     });
-    expect(chapters['Rule']).toContain(
-      'docs/reference/rules.md, U15: “live → another holder: rejected (`PrematureTakeover`)”',
-    );
     expect(chapters['How often']).toMatch(/42 times in the same way.*ForeignRelease/);
   });
 
   it.each([
-    ['PrematureTakeover', /^To find out whether/],
+    ['PrematureTakeover', /^A candidate must wait/],
     ['PrematureRecreation', /^Every honest candidate .* deleted/],
   ])('advises neither a release nor weaker rules for %s', async (reason, advice) => {
     const chapters = await chaptersOf(rejection({ reason }));
@@ -73,7 +65,10 @@ describe('lockwarden review show', () => {
 
     it('names the deleter, and offers no exemption for the standby', async () => {
       const log = [byJane, standby()];
-      expect((await chaptersOf(...log))['Next']).toContain('only had to wait: jane had deleted');
+      expect(await chaptersOf(...log)).toMatchObject({
+        What: expect.stringMatching(/^jane had deleted or emptied the lock/) as string,
+        Next: expect.stringMatching(/^Stop jane from deleting .* team\/candidate only had to wait/) as string,
+      });
       expect(await show(log, {})).not.toContain('-o policies');
       await expect(show(log, { output: 'policies' })).rejects.toThrow('this rejection is wanted');
     });
@@ -82,11 +77,33 @@ describe('lockwarden review show', () => {
       ['the writer deleted the lock itself', [deletion('03:12:02'), deletion('03:00:00', jane), standby()]],
       ['the deletion came later', [standby(), deletion('03:20:00', jane)]],
       ['the lock had another holder then', [deletion('03:00:00', { ...jane, holder: 'x' }), standby()]],
-      ['the writer is no pod', [byJane, standby({ pod: null })]],
       ['the write broke another rule too', [byJane, standby({ alsoViolated: ['StaleRenewTime'] })]],
     ])('blames no other user, and offers no policy either, if %s', async (_, log) => {
       expect((await chaptersOf(...log))['Next']).not.toContain('jane');
-      await expect(show(log, { output: 'policies' })).rejects.toThrow('could let two pods lead');
+      await expect(show(log, { output: 'policies' })).rejects.toThrow('gets no policy');
+    });
+
+    it('offers no exemption for a person either', async () => {
+      const person = { requester: 'alex', pod: null, fieldManager: 'kubectl-create', wouldBeHolder: 'alex' };
+      const policies = (fields = {}) => show([standby({ ...person, ...fields })], { output: 'policies' });
+      await expect(policies({ freedBy: 'jane' })).rejects.toThrow('jane had freed the held lock');
+      expect(await policies({ freedBy: 'alex' })).toContain('- alex');
+    });
+
+    it('says what helps against the deletion itself', async () => {
+      const text = await show(
+        [
+          rejection({
+            msg: 'lock write audited',
+            reason: 'LiveLockDeleted',
+            neverRefusedFor: ['LiveLockDeleted'],
+            ...jane,
+          }),
+        ],
+        {},
+      );
+      expect(text).toContain('Stop jane from deleting held locks.');
+      expect(text).not.toContain('needs no policy');
     });
 
     it('still offers a policy if the write was a takeover', async () =>
@@ -94,7 +111,7 @@ describe('lockwarden review show', () => {
 
     it('does not call the reserved lock free', async () =>
       expect((await chaptersOf(rejection(), deletion('03:13:03', jane)))['Held by']).toMatch(
-        /Z, the lock was deleted\.$/,
+        /Z, jane deleted the lock\.$/,
       ));
   });
 
@@ -107,23 +124,22 @@ describe('lockwarden review show', () => {
     );
     const change = changeLine('03:12:03', 'a-0', null, { ...release, reviewUid: 'review-03:12:03' });
     const chapters = await chaptersOf(rejection({ msg: 'lock write warned about' }), change);
-    expect(chapters['Tried']).toContain('It was `lockwarden release`, for this reason: `it hung`.');
+    expect(chapters['What']).toContain('It was `lockwarden release`, for this reason: `it hung`.');
   });
 
   it('does not guess what is missing from the logs', async () =>
     expect(await chaptersOf(rejection())).toMatchObject({
-      'Held by': '`a-0` held it. The logs do not show since when. The logs show no later change of holder.',
-      'How often': 'Once. The logs show no other violation on this lock.',
+      'Held by': '`a-0` held it. 12.9 s to 13 s of its lease of 15 s remained.',
+      'How often': 'Once.',
     }));
 
   it.each(['FromTheFuture', 'constructor', '__proto__'])('accepts the unknown word %s', async (word) => {
     const chapters = await chaptersOf(
       rejection({ reason: word, rule: word, transition: word, evidence: word }),
     );
-    expect(chapters['Tried']).toMatch(/^It tried to UPDATE the lock,/);
-    expect(chapters['Evidence']).toBe('No earlier renewal with a known time was in effect.');
-    expect(chapters['Rule']).toContain(`${word}: not known to this version. The client was told`);
-    expect(chapters['Next']).toMatch(/^To find out whether the writer or the policy is wrong, run:/);
+    expect(chapters['What']).toMatch(/ tried to UPDATE the lock,/);
+    expect(chapters['Rule']).toContain(`${word}: not known to this version.`);
+    expect(chapters['Next']).toBe('To see what this lock allows:');
   });
 
   it.each([
@@ -146,13 +162,6 @@ describe('lockwarden review show', () => {
     [{ since: '1h' }, 'the logs have no rejection'],
     [{ namespace: 'other' }, 'the logs have no rejection'],
   ])('fails with %o', (options, message) => expect(show(night, options)).rejects.toThrow(message));
-
-  it.each(Object.entries(clauseTexts))('quotes %s as the page of rules words it', (clause, text) => {
-    const page = read('docs/reference/rules.md').replaceAll(/\s+/g, ' ');
-    const tableRow = `**${clause}** | ${text.replace(': ', ' | ')}`;
-    expect(text.length).toBeGreaterThan(10);
-    expect(page.includes(text) || page.includes(tableRow), text).toBe(true);
-  });
 });
 
 it('says that the policy for a lease out of bounds relaxes the rule for every writer', async () => {

@@ -269,7 +269,7 @@ describe('lockwarden ui', () => {
     const { body } = await get('/lease/team/orders?refusal=review-1');
     expect(body).toContain('Held by <b><bdi>c-0</bdi></b>');
     expect(body).toContain('<h2>PrematureTakeover <small>rejected, ');
-    expect(body).toContain('The write came from the pod <code>b-0</code>');
+    expect(body).toContain('team/candidate (pod b-0) tried to take the lock over');
     expect(body).toContain('<a href="../../lease/team/orders?refusal=review-1#story"><g>');
     expect(body).toContain('<div class="lane"><span><bdi>a-0</bdi>');
   });

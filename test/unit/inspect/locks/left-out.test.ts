@@ -12,7 +12,7 @@ it('gives a frequent reason once, and keeps every writer and other reason', () =
   const other = writersFor('d', 'it only has to wait');
   expect(foldLeftOut([...['a', 'b', 'c'].flatMap((name) => writersFor(name, why)), ...other])).toEqual([
     `No policy for any of the following: ${why}.`,
-    ...['a', 'b', 'c'].map((name) => `  system:serviceaccount:team:app on lease/team/${name}`),
-    'No policy for system:serviceaccount:team:app on lease/team/d: it only has to wait.',
+    ...['a', 'b', 'c'].map((name) => `  team/app on lease/team/${name}`),
+    'No policy for team/app on lease/team/d: it only has to wait.',
   ]);
 });

@@ -129,6 +129,11 @@ describe('a violation', () => {
     ]);
   });
 
+  it('names who had freed the lock, and is no repeat of one after another user', () => {
+    for (const freedBy of ['jane', 'jane', 'alex']) report({}, { violations: [{ ...violation, freedBy }] });
+    expect(records.map((each) => each.freedBy)).toEqual(['jane', 'alex']);
+  });
+
   it('goes to the log, an Event, the read API and the count of its policy', () => {
     report({}, { violations: [violation, { ...violation, clause: 'W3', reason: 'TransitionsOdd' }] });
     expect(records).toEqual([record({ alsoViolated: ['TransitionsOdd'] })]);

@@ -15,7 +15,7 @@ describe('the Event of a record', () => {
       type: 'Warning',
       reason: 'PrematureTakeover',
       action: 'Reject',
-      note: 'Rejected: lease/team/orders: held by `a-0` (by pod b-0 as system:serviceaccount:team:candidate for b-0; review review-1)',
+      note: 'Rejected: a write by team/candidate to lease/team/orders: held by `a-0` (pod b-0; for b-0; review review-1)',
     }),
   );
 
@@ -28,9 +28,9 @@ describe('the Event of a record', () => {
   );
 
   it.each([
-    ['Deny', /^Rejected: lease/],
-    ['Warn', /^Allowed with a warning: lease/],
-    ['Audit', /^Allowed and recorded: lease/],
+    ['Deny', /^Rejected: a write/],
+    ['Warn', /^Allowed with a warning: a write/],
+    ['Audit', /^Allowed and recorded: a write/],
   ] as const)('under %s begins with the outcome', (enforcement, start) =>
     expect(violationEvent(record({ enforcement })).note).toMatch(start),
   );
@@ -39,12 +39,12 @@ describe('the Event of a record', () => {
     const older = record({ lockKind: 'ConfigMap', lockUid: '', pod: null, wouldBeHolder: null });
     const { regarding, note } = violationEvent(older);
     expect(regarding).toEqual({ apiVersion: 'v1', kind: 'ConfigMap', namespace: 'team', name: 'orders' });
-    expect(note).toContain('(by system:serviceaccount:team:candidate; review review-1)');
+    expect(note).toContain('`a-0` (review review-1)');
   });
 
   it.each(['x', 'ä'])('keeps the writer if it cuts a long message of %s', (letter) => {
     const { note } = violationEvent(record({ detail: letter.repeat(1_024) }));
     expect(Buffer.byteLength(note)).toBeOneOf([1_023, 1_024]);
-    expect(note).toMatch(/^Rejected: [xä]+… \(by pod b-0 .*; review review-1\)$/);
+    expect(note).toMatch(/^Rejected: a write by team\/candidate to [xä]+… \(pod b-0; .*; review review-1\)$/);
   });
 });

@@ -305,6 +305,7 @@ describe('lockwarden’s records', () => {
       ...seen,
       holder: a,
       wouldBeHolder: null,
+      requester: 'jane',
       enforcement: 'Audit',
       reason: 'LiveLockDeleted',
     });
@@ -330,6 +331,7 @@ describe('lockwarden’s records', () => {
       addViolationEvidence(evidence, {
         ...lock,
         ...deletion,
+        requester: 'jane',
         firstSeen: time(100),
         lastSeen: time(100),
         dryRun: false,

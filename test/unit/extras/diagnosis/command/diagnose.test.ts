@@ -19,7 +19,7 @@ import {
 } from '../../diagnosis/objects.ts';
 import { orders, t0 } from '../../../../support/inspect/leases.ts';
 import { clusterPerTest, type Cluster } from '../../../../support/inspect/cluster.ts';
-import { at, bypassLine } from '../../../../support/inspect/log-lines.ts';
+import { at, bypassLine, changeLine, rejectionLine } from '../../../../support/inspect/log-lines.ts';
 import { temporaryFiles } from '../../../../support/commands/files.ts';
 import { resultOf } from '../../../../support/commands/io.ts';
 import { processIo } from '../../../../../src/commands/cli/io.ts';
@@ -511,4 +511,30 @@ describe('a release that bypassed lockwarden', () => {
         { cause: 'Released' },
       ]),
   );
+});
+
+describe('a lock that a job has deleted', () => {
+  const requester = 'system:serviceaccount:ops:janitor';
+  const deletion = rejectionLine('03:12:01', {
+    msg: 'lock write audited',
+    reason: 'LiveLockDeleted',
+    requester,
+  });
+  const creation = { operation: 'CREATE', transition: 'create-held' };
+  const standby = { ...creation, reason: 'PrematureRecreation', rule: 'C3' };
+
+  it.each([
+    ['is rejected', [rejectionLine('03:12:03', standby), changeLine('03:12:04', null, 'a-0', creation)]],
+    [
+      'takes it',
+      [
+        rejectionLine('03:12:03', { ...standby, msg: 'lock write audited' }),
+        changeLine('03:12:03', null, 'b-0', creation),
+      ],
+    ],
+  ])('names the job once, with what helps, if a standby %s', async (_, lines) => {
+    const { text } = await run({ log: [fileOf(`${[deletion, ...lines].join('\n')}\n`)] });
+    expect(text.match(/ops\/janitor deleted|Stop ops\/janitor from deleting/g)).toHaveLength(2);
+    expect(text).not.toContain('Find what deletes');
+  });
 });

@@ -460,10 +460,7 @@ describe('diagnose with an audit log', () => {
 
   it('says that the log names no pods', async () => {
     const { limits, text } = await diagnosed({ log: twoLeaders.log.replaceAll('pod-name', 'other') });
-    expect(limits).toEqual([
-      onlyWrites,
-      expect.stringMatching(/names no pod for system:serviceaccount:team:app.*token/),
-    ]);
+    expect(limits).toEqual([onlyWrites, expect.stringMatching(/names no pod for team\/app.*token/)]);
     expect(text).not.toContain('No pods were seen');
   });
 

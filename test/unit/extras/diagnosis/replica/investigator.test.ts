@@ -67,6 +67,7 @@ describe('the incident recorder', () => {
     world.write('orders', '', { manager });
     await world.failOver('b', 2);
     expect(world.causes).toEqual(['TakenEarly']);
+    expect(JSON.stringify(world.lines).includes('Stop ops/janitor from releasing')).toBe(reason !== 'Other');
   });
 
   it.each([
@@ -82,6 +83,7 @@ describe('the incident recorder', () => {
     );
     await world.failOver(holder, 2);
     expect(world.causes).toEqual(causes);
+    expect(JSON.stringify(world.lines).includes('ops/janitor deleted the lock')).toBe(causes.length > 0);
   });
 
   it('calls it a handover if the holder has renewed since a foreign release that was not stored', async () => {
@@ -263,6 +265,7 @@ describe('the incident recorder', () => {
     const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders', holder: null, wouldBeHolder: 'b' };
     world.recorder.refused({
       ...lock,
+      requester: 'jane',
       enforcement: 'Deny',
       reason: 'CandidateNotAllowed',
       dryRun: false,

@@ -148,7 +148,7 @@ test('a lock that is evicted is no longer tracked, and the listeners hear of it'
 
 test('the term in a lock that a stranger has deleted is kept until its lease is over', () => {
   const { tracker, memories, nowMs } = new World();
-  const foreignEnd = { by: 'deleter', atMs: nowMs, version: 10_001 } as const;
+  const foreignEnd = { by: 'deleter', user: 'jane', atMs: nowMs, version: 10_001 } as const;
   tracker.get(orders)!.trouble = { rejections: [], foreignEnd, vacancy: null };
   memories.deleted(orders, null, monotonicMs(11_000));
   const kept = [15_000, 15_001].map((ms) => [

@@ -128,7 +128,8 @@ export class World {
     const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
     const before = readLock('Lease', listAt(this.objects.get('metadata.name=orders'), 'items')[0]);
     const decision = { violations: [{ reason, enforcement }] } as unknown as Decision;
-    this.recorder.decided({ lock, before, dryRun: false } as LockWrite, decision);
+    const requester = { username: 'system:serviceaccount:ops:janitor' };
+    this.recorder.decided({ lock, before, requester, dryRun: false } as LockWrite, decision);
   }
 
   /** The replica rejects a candidate for `orders`. */

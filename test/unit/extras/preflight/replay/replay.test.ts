@@ -56,8 +56,8 @@ describe('the report', () => {
   it('has more columns if they are asked for, and colours on a terminal only', async () => {
     const file = fileOf(stolen);
     const { text } = await run({ files: [file], output: 'wide' });
-    expect(text).toMatch(/RULE +POLICY +HOLDER +WOULD-BE HOLDER +REQUESTER +MANAGER +AGENT/);
-    expect(text).toMatch(/U15 +built-in defaults +a-0 +thief-0 +eve +go +go\//);
+    expect(text).toMatch(/RULE +POLICY +HOLDER +WOULD-BE HOLDER +POD +MANAGER +AGENT/);
+    expect(text).toMatch(/U15 +built-in defaults +a-0 +thief-0 +- +go +go\//);
     expect(text).not.toContain('\u001b');
     const terminal = await run({ files: [file] }, { terminal: true });
     expect(terminal.text).toContain('\u001b[31m');
@@ -115,7 +115,7 @@ describe('--records', () =>
     const options = { cluster: false, lockwardenNamespace: 'x', follow: false, limit: '9' };
     await runReviewCommand({ ...options, files: [fileOf(text)], output: 'wide' }, io);
     expect(io.text).toMatch(
-      /lease\/el-go-lease-453f\/lock +a-0 +thief-0 +eve +PrematureTakeover +would have been rejected +1/,
+      /lease\/el-go-lease-453f\/lock +eve +PrematureTakeover +would have been rejected +1/,
     );
   }));
 
