@@ -1,6 +1,6 @@
 /**
- * Measures how the bundled commands grow with their input: `node bench/growth.ts [--mebibytes 100,1000] [--only files|cluster|logs]`. Each
- * has a heap of 1 GiB. The API server is the model of the tests. Logs of 500 MiB or more are read once, and all else five times. Needs
+ * Measures how the bundled commands grow with their input: `node bench/growth.ts [--mebibytes 100,1000] [--only files|cluster|review|diagnose]`.
+ * Each has a heap of 1 GiB. The API server is the model of the tests. Logs of 500 MiB or more are read once, and all else five times. Needs
  * kubectl and jq.
  */
 import '../test/support/cut-off.ts';
@@ -20,6 +20,7 @@ import {
   candidateLine,
   rejectedTheftLine,
   takeoverLine,
+  weekLine,
   writeLog,
 } from '../test/support/commands/election-logs.ts';
 import { printRow, writeResult } from './support/result.ts';
@@ -124,33 +125,46 @@ async function cluster(): Promise<readonly object[]> {
   }
 }
 
-async function logs(): Promise<readonly object[]> {
-  const own = join(folder, 'lockwarden.log');
-  const thefts = join(folder, 'thefts.log');
-  const candidate = join(folder, 'candidate.log');
+/** Measures a command and jq on logs of each size. */
+async function onLogs(
+  kind: string,
+  lineAt: (index: number) => string,
+  command: readonly string[],
+  jq: readonly string[],
+): Promise<readonly object[]> {
+  const log = join(folder, 'input.log');
   const rows: object[] = [];
   for (const mebibytes of flags.mebibytes.split(',').map(Number)) {
-    await writeLog(own, mebibytes, takeoverLine);
-    await writeLog(thefts, mebibytes, rejectedTheftLine);
-    await writeLog(candidate, mebibytes, candidateLine);
+    await writeLog(log, mebibytes, lineAt);
     const commands = {
-      [`review, ${mebibytes} MiB`]: [...lockwarden, 'review', own],
-      [`diagnose, ${mebibytes} MiB`]: [...lockwarden, 'diagnose', '--log', own],
-      [`jq, ${mebibytes} MiB`]: ['jq', '-c', '[.time, .name, .newHolder]', own],
-      [`review, ${mebibytes} MiB of rejections`]: [...lockwarden, 'review', thefts],
-      [`jq, ${mebibytes} MiB of rejections`]: ['jq', '-c', '[.time, .name, .reason]', thefts],
-      [`diagnose, ${mebibytes} MiB of a candidate`]: [...lockwarden, 'diagnose', '--log', candidate],
-      [`jq, ${mebibytes} MiB of a candidate`]: ['jq', '-R', 'select(contains("failed to renew"))', candidate],
+      [`${command[0] ?? ''}, ${mebibytes} MiB of ${kind}`]: [...lockwarden, ...command, log],
+      [`jq, ${mebibytes} MiB of ${kind}`]: ['jq', ...jq, log],
     };
     rows.push(...(await measure(commands, mebibytes < 500 ? undefined : 1)));
   }
   return rows;
 }
 
+async function review(): Promise<readonly object[]> {
+  return [
+    ...(await onLogs('changes', takeoverLine, ['review'], ['-c', '[.time, .name, .newHolder]'])),
+    ...(await onLogs('a week', weekLine, ['review'], ['-c', '[.time, .name, .reason]'])),
+    ...(await onLogs('rejections', rejectedTheftLine, ['review'], ['-c', '[.time, .name, .reason]'])),
+  ];
+}
+
+async function diagnose(): Promise<readonly object[]> {
+  const command = ['diagnose', '--log'];
+  return [
+    ...(await onLogs('changes', takeoverLine, command, ['-c', '[.time, .name, .newHolder]'])),
+    ...(await onLogs('a candidate', candidateLine, command, ['-R', 'select(contains("failed to renew"))'])),
+  ];
+}
+
 try {
   await buildProgram(program);
   const rows: object[] = [];
-  for (const [name, part] of Object.entries({ files, cluster, logs }))
+  for (const [name, part] of Object.entries({ files, cluster, review, diagnose }))
     if ((flags.only ?? name) === name) rows.push(...(await part()));
   await writeResult(flags.only === undefined ? 'growth' : `growth-${flags.only}`, { rows });
 } finally {

@@ -1,6 +1,8 @@
 /** Generates the logs that cost `review` and `diagnose` most: those in which every line matters. */
+import { hash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
+import { reasonDescriptions } from '../../../src/core/reasons.ts';
 import { holderChangedLogMessage, violationLogMessages } from '../../../src/webhook/log/record.ts';
 import { record } from '../webhook/log-records.ts';
 
@@ -71,4 +73,55 @@ const terms = [
 export function candidateLine(index: number): string {
   const time = new Date(startMs + 5_000 * index).toISOString();
   return `${time} I0101 ${time.slice(11, 23)}000       1 leaderelection.go:250] ${terms[index % terms.length] ?? ''}`;
+}
+
+const uuidOf = (seed: string): string =>
+  hash('md5', seed).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+
+const weekViolations = [
+  ['Audit', 'LiveLockDeleted', 'D4'],
+  ['Audit', 'PrematureRecreation', 'C3'],
+  ['Warn', 'TransitionsOdd', 'W3'],
+  ['Warn', 'RenewTimeSkewed', 'W1'],
+  ['Deny', 'PrematureTakeover', 'U15'],
+] as const;
+
+/** A line of a large cluster's week, with two replicas, 700 namespaces and real identities. A seventh of the lines are violations. */
+export function weekLine(index: number): string {
+  const reviewUid = uuidOf(String(index));
+  const random = Number.parseInt(reviewUid.slice(0, 8), 16);
+  const namespace = `team-${random % 700}`;
+  const pod = `orders-controller-7d4b9c6f5d-${reviewUid.slice(-5)}`;
+  const time = new Date(startMs + 2_000 * index);
+  const holder = `orders-controller-7d4b9c6f5d-x2b4k_${uuidOf(namespace)}`;
+  const common = {
+    time,
+    instance: `lockwarden-6f7c9d8b5-${index % 2}`,
+    namespace,
+    lockUid: uuidOf(`${namespace}/orders`),
+    holder,
+    requester: `system:serviceaccount:${namespace}:orders-controller`,
+    pod,
+    reviewUid,
+    lockNamespace: namespace,
+    lockName: 'orders',
+  };
+  const next = `${pod}_${uuidOf(pod)}`;
+  const [enforcement, reason, rule] = weekViolations[Math.floor(random / 700) % 35] ?? [];
+  if (enforcement === undefined)
+    return JSON.stringify({ ...(JSON.parse(takeoverLine(index)) as object), ...common, newHolder: next });
+  const detail = `lease/${namespace}/orders: ${reasonDescriptions[reason]}; held by \`${holder}\`; expires in at most 13 s; [lockwarden ${rule} ${reason}, built-in defaults]`;
+  const violation = {
+    enforcement,
+    reason,
+    rule,
+    detail,
+    wouldBeHolder: next,
+    firstSeen: time,
+    lastSeen: time,
+  };
+  const level = enforcement === 'Deny' ? 'warn' : 'info';
+  const deleter = reason === 'LiveLockDeleted' && { requester: 'system:serviceaccount:ops:janitor' };
+  const line = { level, msg: violationLogMessages[enforcement], ...record(), ...common, ...violation };
+  return JSON.stringify({ ...line, ...deleter });
 }
