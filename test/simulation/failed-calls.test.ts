@@ -9,15 +9,15 @@ function isAwake(scenario: Scenario): boolean {
   return holder === '' || scenario.cluster.api.nowMs() > renewedMs + leaseMs;
 }
 
-/** Whether a call is lost, given its number, the time since the fault began, and a random number below 1. */
-type Pattern = (call: { readonly count: number; readonly ms: number; readonly random: number }) => boolean;
+/** Whether a call is lost, given its number and the time since the fault began. */
+type Pattern = (call: { readonly count: number; readonly ms: number }) => boolean;
 
 function loseCalls({ cluster, now }: Scenario, forMs: number, isLost: Pattern): void {
   let count = 0;
   cluster.protection.disturb(forMs, { hitsOnlyCalls: true });
   cluster.service.losesCall = () => {
     const ms = cluster.scheduler.now - now;
-    return ms < forMs && isLost({ count: (count += 1), ms, random: cluster.random.next() });
+    return ms < forMs && isLost({ count: (count += 1), ms });
   };
 }
 
@@ -31,7 +31,8 @@ async function expectThroughout(scenario: Scenario, ms: number, awake: boolean):
 
 const patterns: Readonly<Record<string, Pattern>> = {
   'every second call': ({ count }) => count % 2 === 1,
-  'nine of ten calls': ({ random }) => random < 0.9,
+  // A probe takes two calls. If by chance no probe worked, the path would look like one that loses all calls.
+  'nine of ten calls': ({ count }) => count % 30 >= 3,
   'all calls but those of one second in fifteen': ({ ms }) => ms % 15_000 < 14_000,
   'the calls of five seconds in eight': ({ ms }) => ms % 8_000 < 5_000,
 };

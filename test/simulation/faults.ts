@@ -482,7 +482,10 @@ export const incidents = {
     scheduler.after(ms, () => workload.applyPolicy(workload.spec.policy));
   }),
   'a policy is changed': ({ random, workloads }, _, { workload = random.pick(workloads) }) => {
-    workload.applyPolicy(randomPolicy(random, workload.lock.name));
+    const next = randomPolicy(random, workload.lock.name);
+    // The CRD rejects an edit that removes `names`.
+    const names = workload.policy.match?.names && ['*'];
+    workload.applyPolicy(names ? { ...next, match: { names, ...next.match } } : next);
     return `${workload.lock.name} ${JSON.stringify(workload.policy)}`;
   },
   'lockwarden is suspended': ({ api, scheduler, random }, ms) => {

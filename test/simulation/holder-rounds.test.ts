@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { listAt, textAt } from '../../src/general/json.ts';
+import { Stage } from './habits/stage.ts';
 import { play, type Scenario } from './scenario.ts';
 import type { Workload } from './workload.ts';
 
@@ -15,7 +16,7 @@ async function reported({ leader, cluster }: Scenario, { lock }: Workload): Prom
   return [values.find(({ labels }) => labels['state'] === 'Partial')?.value, textAt(enforcing, 'status')];
 }
 
-test('a holder that outlives its pod is only partly protected, until the next one leads', () =>
+test('a leader that outlives its pod stays protected, but a mutex that another pod carries on does not', () =>
   play(async (scenario) => {
     const workload = await scenario.addWorkload({ policy: { enforcement: 'Deny' } });
     await scenario.wait(130_000);
@@ -23,10 +24,16 @@ test('a holder that outlives its pod is only partly protected, until the next on
     const leader = workload.leaders[0]!;
     scenario.cluster.api.etcd.delete(leader.object());
     await scenario.wait(125_000);
-    expect(await reported(scenario, workload)).toEqual([1, 'False']);
-    leader.kill();
-    await scenario.wait(40_000);
     expect(await reported(scenario, workload)).toEqual([0, 'True']);
+    const stage = new Stage(scenario.cluster, 'tasks', 'a task with a mutex');
+    stage.leaseMs = 3_600_000;
+    const task = stage.pod();
+    const resource = scenario.cluster.random.uuid();
+    await stage.hold(task, resource, 'passes');
+    scenario.cluster.api.etcd.delete(scenario.cluster.api.etcd.get('Pod', 'tasks', task.name)!);
+    await stage.hold(stage.pod(), resource, 'passes');
+    await scenario.wait(150_000);
+    expect(await reported(scenario, workload)).toEqual([1, 'True']);
   }));
 
 test('the replicas together read a healthy holder’s pod about once a minute', () =>

@@ -11,30 +11,34 @@ const dialects = leaseDialects.filter(
   ({ release }) => release === 'empty holder' || release === 'no holder and times',
 );
 
-test.for(dialects)('a lock of $recording that was deleted, taken back and released is free', (dialect) =>
-  play(
-    async ({ cluster }) => {
-      const stage = new Stage(cluster, 'team', 'a handover after a deletion');
-      stage.dialect = dialect;
-      const holder = stage.pod();
-      const thief = stage.pod();
-      const next = stage.pod();
-      await stage.hold(holder, holder.name, 'passes');
-      const [one, other] = cluster.replicas as [Replica, Replica];
-      cluster.service.pinned = one;
-      await stage.delete(thief, 'warns of the reservation');
-      cluster.protection.disturb(10_000);
-      for (const watch of cluster.network.watches) watch.hold(10_000);
-      cluster.service.pinned = other;
-      await stage.hold(holder, holder.name, 'passes');
-      await stage.wait(2_000);
-      await stage.release(holder, 'passes');
-      cluster.service.pinned = one;
-      // A thief can make a lock look like this, and no watch has shown that the holder was back (C3).
-      await stage.hold(next, next.name, 'warns of PrematureRecreation');
-    },
-    { seed: 1 + dialects.indexOf(dialect) },
-  ),
+test.for(dialects)(
+  'a lock of $recording that was deleted, taken back and released is free once a watch shows that',
+  (dialect) =>
+    play(
+      async ({ cluster }) => {
+        const stage = new Stage(cluster, 'team', 'a handover after a deletion');
+        stage.dialect = dialect;
+        const holder = stage.pod();
+        const thief = stage.pod();
+        const next = stage.pod();
+        await stage.hold(holder, holder.name, 'passes');
+        const [one, other] = cluster.replicas as [Replica, Replica];
+        cluster.service.pinned = one;
+        await stage.delete(thief, 'warns of the reservation');
+        cluster.protection.disturb(10_000);
+        for (const watch of cluster.network.watches) watch.hold(10_000);
+        cluster.service.pinned = other;
+        await stage.hold(holder, holder.name, 'passes');
+        await stage.wait(2_000);
+        await stage.release(holder, 'passes');
+        cluster.service.pinned = one;
+        // A thief can make a lock look like this, and no watch has shown that the holder was back (C3).
+        await stage.hold(next, next.name, 'rejects for PrematureRecreation');
+        await stage.wait(10_000);
+        await stage.hold(next, next.name, 'passes');
+      },
+      { seed: 1 + dialects.indexOf(dialect) },
+    ),
 );
 
 test('a new leader whose watches are behind does not drop the CA that is in use', () =>

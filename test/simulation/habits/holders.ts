@@ -128,7 +128,7 @@ export const ofHolders: Habits = {
     await stage.hold(first, value, 'passes');
     await stage.end(first, 137);
     await stage.hold(stage.pod(), 'another', early);
-    await stage.release(stage.pod(), 'warns of ForeignRelease');
+    await stage.release(stage.pod(), foreign);
   },
   'the holder has a kubeconfig': async (stage) => {
     const pod = stage.pod();
