@@ -345,7 +345,7 @@ function nextSentence(explanation: LockExplanation): string {
     return `To protect it: ${gaps[0].remedy}. First see whom that would reject: ${shellStep`lockwarden review --may-enforce -n ${namespace}`}`;
   if (gapsThatMatter(explanation).length > 0) return remedySentence(explanation);
   if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
-    return `It is reserved for its last holder, so ${waitOrForce(parseLockRef(lock), formatStep)}`;
+    return `It is reserved for its last holder, so ${waitOrForce(parseLockRef(lock), null, formatStep)}`;
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
   if (explanation.findings.some(({ code }) => needsAttention(code)))
     return `To see the remedies: ${shellStep`lockwarden locks -n ${namespace}`}`;

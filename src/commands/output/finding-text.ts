@@ -66,7 +66,7 @@ export function formatFirstFindings(problems: readonly LockProblem[], paint: Tex
   const releasable = shown
     .filter(({ code, lock }) => code === 'pod-gone' && lock.startsWith('lease/') && !expired.has(lock))
     .filter(({ hasNoDuration }) => !hasNoDuration)
-    .map(({ lock }) => printable(`${lock}: ${waitOrForce(parseLockRef(lock), formatStep)}`));
+    .map(({ lock }) => printable(`${lock}: ${waitOrForce(parseLockRef(lock), null, formatStep)}`));
   const left = problems.length - shown.length;
   return [
     ...formatLockFindings(named, paint),

@@ -77,6 +77,7 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
       };
     try {
       if (holding === null) return await freeUnheldLock(task, found, notify);
+      if (!isMeant(holding, task)) return heldByAnother(holding);
       const change = previous === null ? null : whyRaceStopsRelease(previous, holding, task.force);
       const obstacle = change ?? (task.force ? null : whyForceIsNeeded(holding));
       const isRetaken = previous !== null && (previous === 'nobody' || previous.holder !== holding.holder);
@@ -91,6 +92,14 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
     }
     previous = holding ?? 'nobody';
   }
+}
+
+function isMeant({ holder }: HolderStatus, task: ReleaseRequest): boolean {
+  return holder === (task.holder ?? holder);
+}
+
+function heldByAnother(was: HolderStatus): ReleaseOutcome {
+  return { outcome: 'Held', why: 'it has another holder than --holder names', was, isRetaken: true };
 }
 
 /**
@@ -113,6 +122,7 @@ async function freeUnheldLock(
     return { outcome: 'Free', why: null, was: null };
   }
   const was = tombstone && holderStatusOf({ ...found, state: withAcquireTime(tombstone.state, found) });
+  if (was !== null && !isMeant(was, task)) return heldByAnother(was);
   const isOfJava = answers.includes(javaClientWarning);
   if (task.force) return writeRelease(task, { ...lockToRelease(found, was), isOfJava }, was, notify);
   return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may still be running', was };

@@ -81,7 +81,9 @@ function howToStop({ object, state, holderPod, holderProcess, holderReport }: Fe
   const isTask = state !== null && mayBeTaskMutex(state) && readDurationlessLock('Lease', object) === null;
   if (isTask && !hasStopped(holderProcess) && holderReport?.isLast !== true) return waitForTask;
   const holderTerm = state && holderTermOf(state);
-  if (holderTerm === null || holderPod === null || holderReport == null) return stopUnknownHolder;
+  if (holderTerm === null || holderPod === null) return stopUnknownHolder;
+  if (holderReport == null)
+    return `${stopUnknownHolder}. If its pod is gone already, and its node is unreachable, turn that node off`;
   const { node = '', isLast: isPodEnding, isDeleted } = holderReport;
   const mayRun = holderProcess === 'running' || holderProcess === 'abandoned';
   const isHolder =

@@ -9,6 +9,7 @@ import { withKubeClient } from '../../inspect/cluster/reading/connect.ts';
 import { rejecterOf } from '../../inspect/cluster/checks/rejecter.ts';
 import { inlineStep, shellStep } from '../../text/print/advice.ts';
 import { formatData } from '../../text/print/data.ts';
+import { quoteForShell } from '../../text/print/shell.ts';
 import { printable } from '../../text/print/text.ts';
 import { exitCodeForFindings, type CommandIo } from '../cli/io.ts';
 import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
@@ -20,6 +21,7 @@ import { ownNamespaceOf } from '../cli/own-namespace.ts';
 export interface ReleaseOptions extends LockArgumentOptions {
   readonly reason: string;
   readonly force: boolean;
+  readonly holder?: string;
   readonly dryRun: boolean;
   readonly output: 'text' | 'json' | 'yaml';
   readonly lockwardenNamespace: string;
@@ -34,14 +36,15 @@ const warningMax = 2_048;
  * @throws KubeError, or LockwardenError if there is no such lock
  */
 export async function runReleaseCommand(options: ReleaseOptions, io: CommandIo): Promise<number> {
-  const { output, force, dryRun } = options;
+  const { output, force, dryRun, holder = null } = options;
   const reason = options.reason.trim();
   if (reason === '') throw usageError('--reason is empty: say why the lock is freed');
+  if (holder === '') throw usageError('--holder is empty: give the identity of the holder that you mean');
   const { lock, config } = locateLock(options);
   const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
-    const task = { scope, config, lock, user: await readOwnUserInfo(client), reason, force, dryRun };
+    const task = { scope, config, lock, user: await readOwnUserInfo(client), reason, force, dryRun, holder };
     const result = await freeLock(task, (notice) => io.stderr.write(describeNotice(notice))).catch(
       explainFailure,
     );
@@ -120,5 +123,6 @@ function stepWhileHeld(was: ReleaseOutcome['was'], stop: string): string {
   const step = advisesWaiting(stop)
     ? `it may be the mutex of a running task, so ${stop}.\n`
     : `for a new leader, ${stop}.\n${then} `;
-  return `${caution}Next: ${step}Add --force only if you know that the holder has stopped, or two may lead at once.`;
+  const flags = was === null ? '--force' : `--holder ${printable(quoteForShell(was.holder))} --force`;
+  return `${caution}Next: ${step}Add ${flags} only if you know that the holder has stopped, or two may lead at once.`;
 }

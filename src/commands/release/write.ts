@@ -23,6 +23,8 @@ export interface ReleaseRequest {
   readonly user: AuthenticatedUser;
   readonly reason: string;
   readonly force: boolean;
+  /** The only holder whose lock may be released. Null for any. */
+  readonly holder: string | null;
   readonly dryRun: boolean;
 }
 

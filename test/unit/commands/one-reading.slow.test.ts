@@ -163,7 +163,7 @@ it('`status` and `locks` name the release of a deleted lock whose candidate is r
   cluster.objects.set(`${own}/configmaps/lockwarden-lockouts`, { data: { a: JSON.stringify([lockout]) } });
   for (const name of ['status', 'locks'] as const)
     expect((await commands[name]('table')).text.replaceAll(/\s+/g, ' ')).toMatch(
-      /^No leader: lease\/team\/deleted .*lockwarden release lease\/deleted -n team --force --reason TEXT/,
+      /^No leader: lease\/team\/deleted .*lockwarden release lease\/deleted -n team --reason TEXT/,
     );
 });
 

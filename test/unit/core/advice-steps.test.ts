@@ -6,12 +6,12 @@ import { adviceFor } from '../../../src/core/advice.ts';
 import type { ViolationReason } from '../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../src/core/settings.ts';
 import { decide } from '../../../src/core/decide.ts';
-import { t0, holderPod, pod, user, remove, type RecordOptions } from '../../support/locks.ts';
+import { t0, holderPod, pod, user, remove, tombstone, type RecordOptions } from '../../support/locks.ts';
 import { uuid, podRef, election, change, creation, knowing, contextOf, enforcing } from './writes.ts';
 
 const running = { holderPod, holderProcess: 'running' } as const;
 const waitOrForce =
-  "wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --force --reason TEXT";
+  "wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --holder a --force --reason TEXT";
 const byKubectl = (held: RecordOptions, next: RecordOptions) => ({
   ...change(held, next, user(), 'kubectl-patch'),
   manager: 'kubectl-patch',
@@ -71,14 +71,23 @@ describe('a release', () => {
       '',
     );
     expect(hintFor('ForeignRelease', byKubectl(ofProcess, { holder: null }), knowing())).toBe(
-      `for a new leader, stop its process; then ${waitOrForce}`,
+      `for a new leader, stop its process; then ${waitOrForce.replace(' a ', ` ${ofProcess.holder} `)}`,
     );
     expect(hintFor('LiveLockDeleted', remove(election(ofProcess)), knowing())).toBe('');
     expect(hintFor('PrematureRecreation', creation({ holder: 'b' }))).toBe('waiting is right');
-    expect(hintFor('PrematureRecreation', { ...creation({ holder: 'b' }), manager: 'kubectl-create' })).toBe(
-      waitOrForce,
-    );
+    expect(
+      hintFor(
+        'PrematureRecreation',
+        { ...creation({ holder: 'b' }), manager: 'kubectl-create' },
+        knowing({}, { tombstone }),
+      ),
+    ).toBe(waitOrForce);
     expect(hintFor('PrematureRecreation', creation({ holder: null }))).toBe('');
+  });
+
+  it('is not forced in a line that cannot name the holder without quotes', () => {
+    const write = byKubectl({ holder: `a $(reboot)_${uuid}` }, { holder: null });
+    expect(hintFor('ForeignRelease', write, knowing())).toMatch(/-n team --reason TEXT$/);
   });
 
   it('is advised for a takeover only if the holder renews, and not in a dry run', () => {

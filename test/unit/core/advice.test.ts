@@ -29,7 +29,7 @@ const deletePod = 'for a new leader: kubectl delete pod a -n team';
 const reserved =
   'lease/team/election: lockwarden reserves this deleted lock for at most 14 s, because its holder may still run';
 const waitOrForce =
-  "wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --force --reason TEXT";
+  "wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --holder a --force --reason TEXT";
 const election = (holder = 'a'): LockState => ({
   ...stored(record({ holder, acquired: t0 - 9_000 }), t0, 'app'),
   createdAt: wholeSecond(t0 - 9_000),

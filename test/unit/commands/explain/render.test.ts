@@ -43,8 +43,8 @@ describe('explain', () => {
     ],
     ['says why a record is unreadable', 'Its record cannot be read (it is not JSON)', { state: unreadable }],
     [
-      'advises a forced release for a lock that a stranger deleted',
-      "so wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --force --reason TEXT",
+      'advises waiting, or a release, for a lock that a stranger deleted',
+      "so wait until the lease expires, or once the holder's node is off: lockwarden release lease/election -n team --reason TEXT",
       {
         state: null,
         protection: { state: 'Enforcing', gaps: [] },

@@ -51,6 +51,18 @@ function run(options: Partial<ReleaseOptions> = {}): Promise<Result> {
 }
 
 describe('lockwarden release', () => {
+  it('with --holder, forces the release of that holder, and not of its successor', async () => {
+    store(live);
+    expect((await run()).text).toContain('Add --holder a-0 --force only if');
+    expect(await run({ force: true, holder: 'a-1' })).toMatchObject({
+      exitCode: 3,
+      text: expect.stringContaining('another holder') as string,
+    });
+    expect(writes).toEqual([]);
+    expect((await run({ force: true, holder: 'a-0' })).exitCode).toBe(0);
+    await expect(run({ force: true, holder: '' })).rejects.toThrow('--holder is empty');
+  });
+
   it('replaces what it has shown by a lock that nobody holds, and records an Event', async () => {
     store({ ...expired, version: 7 });
     const { exitCode, text, errors } = await run();

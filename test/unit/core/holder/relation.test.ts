@@ -144,7 +144,9 @@ describe('the rejection says what was wrong, and what ends the wait', () => {
         );
         expect(outcome).toBe('Deny');
         expect(violations[0]?.message).toContain('only the program that renews it may end its lease');
-        expect(violations[0]?.message).toContain(`lockwarden release lease/${name} -n team --force`);
+        expect(violations[0]?.message).toMatch(
+          new RegExp(`release lease/${name} -n team --holder \\S+ --force`),
+        );
       }
     },
   );

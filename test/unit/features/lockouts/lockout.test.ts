@@ -41,7 +41,7 @@ function commandFor(
 }
 
 const release: unknown = expect.stringMatching(
-  /^To get a leader, wait until .* node is off: lockwarden release lease\/election -n team .*--force/,
+  /^To get a leader, wait until .* node is off: lockwarden release lease\/election -n team --reason TEXT$/,
 );
 
 it.each([

@@ -228,7 +228,7 @@ describe('the holder’s pod', () => {
     expect(podOf(takenBy('b', '1'))).toBeNull();
     expect(tableOf(takenBy('a', '2')).split('\n').slice(5, 7)).toEqual([
       'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',
-      "lease/orders: wait until the lease expires, or once the holder's node is off: lockwarden release lease/orders -n team --force --reason TEXT",
+      "lease/orders: wait until the lease expires, or once the holder's node is off: lockwarden release lease/orders -n team --holder a --force --reason TEXT",
     ]);
   });
 
