@@ -22,7 +22,7 @@ Findings:
   shared-identity  several processes renew it under one identity, so all of them lead
   two-locks        two revisions of its workload hold a lock each, so both lead
   two-workloads    two workloads want it, so one of them does no work
-  pod-gone         its holder’s pod does not run any more
+  pod-gone         its holder’s pod is gone, or has ended
   needs-policy     lockwarden will reject its program, unless you apply the policy that is shown
   stuck-rollout    a new pod does not become ready, and only the leader is ready
   restarts         its holder restarts again and again

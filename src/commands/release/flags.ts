@@ -4,7 +4,7 @@ import type { CliCommand } from '../cli/command.ts';
 const releaseHelp = `
 Examples:
   lockwarden release lease/my-operator -n team --reason 'its pod has ended'
-  lockwarden release lease/my-operator -n team --reason 'its node is off' --holder my-operator-0 --force
+  lockwarden release lease/my-operator -n team --reason 'its node is off' --holder op-0 --force
   lockwarden release cm/legacy-lock -n team --reason 'left over' --dry-run
 
 To replace a leader that hangs, delete its pod first. This command then saves the wait for its lease to expire.

@@ -159,11 +159,17 @@ it('all commands tell of a free lock whose candidate is rejected', async () => {
 it('`status` and `locks` name the release of a deleted lock whose candidate is rejected', async () => {
   cluster.leases('team', {});
   const rejected = { requester: 'orders', reason: 'PrematureRecreation', policy: 'built-in defaults' };
-  const lockout = { lock: 'lease/team/deleted', ...rejected, refusedAtMs: t0, isReleasable: true };
+  const lockout = {
+    lock: 'lease/team/deleted',
+    ...rejected,
+    refusedAtMs: t0,
+    isReleasable: true,
+    holder: 'a-0',
+  };
   cluster.objects.set(`${own}/configmaps/lockwarden-lockouts`, { data: { a: JSON.stringify([lockout]) } });
   for (const name of ['status', 'locks'] as const)
     expect((await commands[name]('table')).text.replaceAll(/\s+/g, ' ')).toMatch(
-      /^No leader: lease\/team\/deleted .*lockwarden release lease\/deleted -n team --reason TEXT/,
+      /^No leader: lease\/team\/deleted .*lockwarden release lease\/deleted -n team --holder a-0 --force --reason TEXT/,
     );
 });
 

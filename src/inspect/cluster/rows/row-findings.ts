@@ -193,7 +193,8 @@ function podGone({ pod, hasEnded, view: { lease, leaseDurationMs } }: FindingInp
   if (hasEnded && lease === 'live' && (leaseDurationMs ?? 0) <= handoverMaxMs) return null;
   if (pod?.state !== 'gone' || lease === 'free') return null;
   const name = printable(`${pod.namespace}/${pod.name}`, 2 * objectNameLengthMax);
-  if (pod.told === 'judged') return `the pod ${name} took it, and does not run any more`;
+  const caveat = lease === 'live' && !hasEnded ? ', but its process may still run' : '';
+  if (pod.told === 'judged') return `the pod ${name} took it, and is gone or has ended${caveat}`;
   if (lease === 'live') return null;
   return `by its identity its holder is the pod ${name}, and no such pod runs`;
 }

@@ -41,7 +41,7 @@ function commandFor(
 }
 
 const release: unknown = expect.stringMatching(
-  /^To get a leader, wait until .* node is off: lockwarden release lease\/election -n team --reason TEXT$/,
+  /^To get a leader, wait until .* node is off: lockwarden release lease\/election -n team (--holder a --force )?--reason TEXT$/,
 );
 
 it.each([

@@ -227,7 +227,7 @@ describe('the holder’s pod', () => {
     expect(podOf(takenBy('a', '1', pods([], ['team'])))).toBe('jobs/p unknown by judged');
     expect(podOf(takenBy('b', '1'))).toBeNull();
     expect(tableOf(takenBy('a', '2')).split('\n').slice(5, 7)).toEqual([
-      'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',
+      'lease/orders pod-gone: the pod jobs/p took it, and is gone or has ended, but its process may still run',
       "lease/orders: wait until the lease expires, or once the holder's node is off: lockwarden release lease/orders -n team --holder a --force --reason TEXT",
     ]);
   });
