@@ -62,6 +62,7 @@ describe('a person who tries to unseat a leader', () => {
       const message = messageOf({ ...write, lock: { ...write.lock, name } }, running, { deletion: 'Deny' });
       expect(message?.split('lockwarden release')[0]).toContain(deletePod);
       expect(message).toContain(`[lockwarden ${clause} `);
+      expect(message).not.toContain(`${name}: held by`);
     }
   });
 

@@ -218,9 +218,9 @@ describe.each([
     ['a release', { holder: null }, 'U11 ForeignRelease'],
     ['a shorter lease', { holder, durationS: 1 }, 'U6 ForeignRelease'],
     ['a lease without a duration', { holder, durationS: null }, 'U7 StrippedTiming'],
-  ])('is short, and names the lock, the holder and the rule: %s', (_, next, rule) => {
+  ])('is short for a candidate, and names the lock, the holder and the rule: %s', (_, next, rule) => {
     const after = stored(record({ ...next, renewed: t0 + 1000 }), t0 + 1000, 'b', held);
-    const message = messageOf(named(update(held, after, user())), known);
+    const message = messageOf(named(update(held, after)), known);
     expect(message.length).toBeLessThanOrEqual(240);
     expect(message.startsWith(`lease/${namespace}/${name}: `)).toBe(true);
     expect(message).toMatch(new RegExp(`\`${podName.slice(0, 3)}[^\`]*${nameEnd}`));
