@@ -24,7 +24,7 @@ function sumOf(counts: readonly WriterCount[]): number {
   return counts.reduce((sum, { count }) => sum + count, 0);
 }
 
-/** Formats the counts as a table: thefts that passed first, and then the most frequent. Has no final newline. */
+/** Formats the counts as a table. Has no final newline. */
 export function countsTable({ all, isCut }: ViolationCounts, { colour, width }: TableLayout): string {
   const columns: readonly Column<WriterCount>[] = [
     ['NAMESPACE', ({ namespace }) => namespace],
@@ -38,9 +38,16 @@ export function countsTable({ all, isCut }: ViolationCounts, { colour, width }: 
       ({ hasPassedTheft }) => (hasPassedTheft ? 'red' : null),
     ],
   ];
-  const rows = all.toSorted(
-    (a, b) => Number(b.hasPassedTheft) - Number(a.hasPassedTheft) || b.count - a.count,
-  );
+  const rows = all.toSorted(gravestFirst);
   const fit = { width: width ?? Infinity, shorten: ['NAMESPACE', 'WHO'] };
   return new Table(columns, { colour, fit }).print(rows).trimEnd();
+}
+
+/** Sorts thefts that passed first, then what no policy allows on purpose, and then the most frequent. */
+function gravestFirst(a: WriterCount, b: WriterCount): number {
+  return (
+    Number(b.hasPassedTheft) - Number(a.hasPassedTheft) ||
+    Number(a.isRelaxed) - Number(b.isRelaxed) ||
+    b.count - a.count
+  );
 }

@@ -3,7 +3,7 @@ import { asStringList } from '../../general/json.ts';
 import { isPassedTheft, ViolationCounts } from '../../inspect/logs/counts.ts';
 import type { LockLogEntry, LoggedViolation } from '../../inspect/logs/entry.ts';
 import { mayShowCulprit, withFreedBy } from '../../inspect/logs/freeings.ts';
-import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { keptEntriesMax, NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { mergeRepeats } from '../../inspect/logs/rejections.ts';
 import { culpritsIn, type Culprit } from './culprits.ts';
 import { logPredictor } from './enforcing.ts';
@@ -63,7 +63,8 @@ export class ViolationFinder {
       this.#hasTotals = true;
     }
     // Once the entries cannot give the counts any more, keeping more than are shown only takes time.
-    if (this.#kept.leftOut > 0 && !this.#hasTotals) this.#kept.room = Math.max(roomMin, this.#limit);
+    if (this.#counts.distinctLines > keptEntriesMax && !this.#hasTotals)
+      this.#kept.room = Math.max(roomMin, this.#limit);
     return true;
   }
 

@@ -1,6 +1,7 @@
 /** Counts violations by namespace, writer and reason, in bounded memory, for logs that are too long to keep. */
 import { lockOf, provenReasons } from '../../enforcing/rejections.ts';
 import { isEarlyByName, theftReasons } from '../../features/thefts/theft.ts';
+import { asStringList } from '../../general/json.ts';
 import { entryKey, type LoggedViolation } from './entry.ts';
 import { describeOutcome, isReplayed } from './rejections.ts';
 
@@ -15,6 +16,8 @@ export interface WriterCount {
   count: number;
   lastMs: number;
   hasPassedTheft: boolean;
+  /** Whether a policy has relaxed the rule for all of these writes. */
+  isRelaxed: boolean;
   /** Whether a replica has counted repeats, which may include second checks of one write. */
   hasRepeats: boolean;
 }
@@ -43,6 +46,10 @@ export class ViolationCounts {
     return [...this.#counts.values()];
   }
 
+  get distinctLines(): number {
+    return this.#lines.size;
+  }
+
   /** Counts a line of a log once, however often it is read. */
   addLine(line: LoggedViolation): void {
     if (this.#lines.size === linesMax) {
@@ -64,7 +71,7 @@ export class ViolationCounts {
       return;
     }
     const own = this.#counts.getOrInsertComputed(key, () => {
-      const none = { count: 0, lastMs, hasPassedTheft: false, hasRepeats: false };
+      const none = { count: 0, lastMs, hasPassedTheft: false, isRelaxed: true, hasRepeats: false };
       return { namespace, requester, reason, dryRun, outcomes: new Map<string, number>(), ...none };
     });
     const outcome = describeOutcome(violation);
@@ -72,6 +79,7 @@ export class ViolationCounts {
     own.count += count;
     own.lastMs = Math.max(own.lastMs, lastMs);
     own.hasPassedTheft ||= isPassedTheft(violation);
+    own.isRelaxed &&= asStringList(record['relaxedFor']).includes(reason);
     own.hasRepeats ||= count > 1 && !dryRun && !isReplayed(record);
   }
 
@@ -83,6 +91,7 @@ export class ViolationCounts {
         ...(own.count >= theirs.count ? own : theirs),
         lastMs: Math.max(own.lastMs, theirs.lastMs),
         hasPassedTheft: own.hasPassedTheft || theirs.hasPassedTheft,
+        isRelaxed: own.isRelaxed && theirs.isRelaxed,
       });
     }
     this.isCut ||= other.isCut;

@@ -118,7 +118,7 @@ it('a theft on any day gets a no, and is listed', () =>
     fc.property(plans, anHour, async (plan, hour) => {
       const { review } = await play(plan, hour);
       expect((await review({ mayEnforce: true })).out).toMatch(/^No: .* 1 writer on 1 lock/);
-      expect((await review()).out).toMatch(/lease\/team\/orders .*thief/);
+      expect((await review()).out).toMatch(/THEFT\nteam .* passed\n[^]*lease\/team\/orders /);
     }),
     runs,
   ));

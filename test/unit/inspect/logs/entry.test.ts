@@ -84,3 +84,24 @@ it('skipping changes of holder leaves out the intact ones, and changes nothing e
     { numRuns: 1_000 },
   );
 });
+
+it('a change of holder gives the same sign of life when it is skipped, and a damaged one is not skipped', () => {
+  const time = '2026-03-01T03:00:00.000Z';
+  const fields = {
+    lockKind: 'Lease',
+    namespace: 'team',
+    name: 'orders',
+    holder: null,
+    instance: 'replica-0',
+  };
+  const line = JSON.stringify({ level: 'info', time, msg: 'lock changed hands', ...fields });
+  const read = (text: string, skipsChanges: boolean) => {
+    const signs: unknown[] = [];
+    const records = parseLogLine(text, (sign) => signs.push(sign), undefined, { skipsChanges });
+    return { records, signs };
+  };
+  expect(read(line, true)).toEqual({ records: ['other'], signs: read(line, false).signs });
+  for (let end = 2; end < line.length; end += 1)
+    for (const damaged of [line.slice(0, end), line.slice(0, end) + line])
+      expect(read(damaged, true).records, damaged).toContain('incomplete');
+});

@@ -340,7 +340,7 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
   it('does not take a shared heartbeat for two leaders, nor its silence for an answer', async () => {
     const { text } = await played((s) => s.leads(a, [0, 60], heartbeat).leads(b, [0.9, 60], heartbeat));
     expect(text).not.toMatch(/two (leaders|pods|led)|at once|SharedIdentity|No pods were seen/i);
-    expect(text).toMatch(/no writes of system:serviceaccount:team:app.*lacks the rule `\{level: Metadata/);
+    expect(text).toMatch(/no writes of team\/app.*lacks the rule `\{level: Metadata/);
   });
 
   it.each<[string, string, Play]>([
