@@ -29,13 +29,18 @@ export function culpritsIn(violations: readonly LoggedViolation[]): readonly Cul
   return culprits.sort((a, b) => b.locks.length - a.locks.length);
 }
 
+const excuse = 'Candidates broke PrematureRecreation only because of that. They need no exemption.';
+
 /** Says who freed which locks, and what helps. Empty if there is no culprit. */
-export function culpritLines(culprits: readonly Culprit[]): readonly string[] {
+export function culpritLines(
+  culprits: readonly Culprit[],
+  { excusesCandidates = true } = {},
+): readonly string[] {
   if (culprits.length === 0) return [];
   const sentences = [
     ...culprits.slice(0, namedMax).map(describeCulprit),
     ...(culprits.length > namedMax ? ['Other users did so too (-o json has all).'] : []),
-    'Candidates broke PrematureRecreation only because of that. They need no exemption.',
+    ...(excusesCandidates ? [excuse] : []),
     adviceAgainstDeleting(culprits.map(({ requester }) => requester)),
   ];
   return sentences.flatMap((each) => wrapText(printable(each), lineMax));

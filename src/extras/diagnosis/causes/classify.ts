@@ -72,8 +72,14 @@ export function causesOfLockLoss(around: Circumstances): readonly LockLossCause[
   const mayNotHaveLed = !loss.isElection || loss.wasOnlyGranted;
   if (mayNotHaveLed && !around.bypass) return weakCauses.includes(cause) || isFinished ? [] : [cause];
   const later = whyVacant(around) ?? whyTakenLate(around);
+  if (!later && cause === 'Unknown' && wasDeletedWhileRenewed(around)) return ['LockDeleted'];
   if (!later || later === cause) return [cause];
   return ['Released', 'HolderStalled', 'Unknown'].includes(cause) ? [later] : [cause, later];
+}
+
+/** Whether somebody deleted a lock that was still wanted, before its next renewal was overdue. */
+function wasDeletedWhileRenewed({ loss, dueMs }: Circumstances): boolean {
+  return loss.releaser === 'deleter' && loss.next !== null && (loss.releasedMs ?? 0) <= (dueMs ?? Infinity);
 }
 
 /** Why the term ended, as opposed to why the lock then stayed without a leader. */

@@ -41,6 +41,7 @@ import type { ClusterReader } from '../../../inspect/cluster/reading/cluster-rea
 import { addReleasers } from '../findings/brief-diagnosis.ts';
 import { readStoredLockLosses } from '../../../inspect/logs/summary.ts';
 import type { LoggedEvidence } from './log-evidence.ts';
+import type { AllowedDeletion } from './deleters.ts';
 import { forEachConcurrently } from './for-each.ts';
 import { likelyCandidatesFirst, sketchPod } from './likely-pods.ts';
 import { holdersInNamespace, listLeasesElsewhere } from './locks-elsewhere.ts';
@@ -149,6 +150,11 @@ export class ClusterEvidenceReader {
     for (const [lock, found] of this.loader.durationless.found)
       if (this.holders.has(lock))
         this.stuck.push(...durationlessIncidents(found, this.#evidence.facts, this.nowMs));
+  }
+
+  /** The deletions of held locks that Events show. A lock that is still gone was cleaned up, so it is left out. */
+  deletions(): readonly AllowedDeletion[] {
+    return this.#namespaces.deletions.filter(({ lock }) => this.holders.has(lock));
   }
 
   hasListedPods(namespace: string): boolean {

@@ -41,8 +41,8 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   );
   const ofIncidents = [shared, lost].flatMap((each) => formatIncidents(each, colour, withSteps));
   const paragraphs = [
+    culpritLines(report.culprits, { excusesCandidates: false }).join('\n'),
     withProblemCount(firstLine({ ...report, incidents }, asked), findings, hasFoundFault),
-    culpritLines(report.culprits).join('\n'),
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
     formatFirstFindings(findings, createTextStyler(colour)).join('\n'),
     listOf(
@@ -68,12 +68,23 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
       // That no lost leader was found means little without the period that is covered.
       ...(coverage === null || (hasFoundFault && !isWide) ? [] : seenLines(coverage)),
     ].join('\n'),
-    listOf('Not known:', caveats, Infinity),
+    listOf('Not known:', foldDenials(caveats, asked), Infinity),
     hasFoundFault || report.culprits.length > 0
       ? moreRemedies(isWide ? [] : remedied.slice(0, -1))
       : `Next: ${nextStep(report)}`,
   ];
   return joinParagraphs(paragraphs.map((each) => each.trim()));
+}
+
+/** Replaces the denied reads outside the namespace with one line, because RBAC hides all that from a team by design. */
+function foldDenials(caveats: readonly string[], { namespace, isWide = false }: Asked): readonly string[] {
+  if (namespace === null || isWide) return caveats;
+  const others = caveats.filter((each) => !each.includes('` may not ') || each.includes(`\`${namespace}\``));
+  if (caveats.length - others.length < 2) return caveats;
+  return [
+    ...others,
+    `what you may not read outside ${namespace}, so incidents may be missing (-o wide lists it)`,
+  ];
 }
 
 /**
@@ -161,9 +172,8 @@ function seenLines(coverage: TimeCoverage): readonly string[] {
       ];
 }
 
-function nextStep({ findings, otherFailures, waiting, coverage, caveats, hasLock }: DiagnosisReport): string {
+function nextStep({ findings, waiting, coverage, caveats, hasLock }: DiagnosisReport): string {
   if (findings.length > 0) return 'correct the problems above.';
-  if (otherFailures.length > 0) return 'if requests still fail, correct what their error names.';
   if (hasLock === null && waiting.length > 0)
     return `if the pod that waits should lead, run ${inlineStep`lockwarden diagnose`} in its namespace without --log: that shows whether the holder is alive, and which workload it belongs to.`;
   if (hasLock === 'no') return `${inlineStep`lockwarden locks -A`} lists the locks that exist.`;

@@ -9,6 +9,7 @@ import { addEventEvidence, addSharingEvidence } from '../findings/event-facts.ts
 import type { DiagnosisEvidence } from '../../diagnosis/evidence/evidence.ts';
 import { lifecycleFactsOfPod } from '../../diagnosis/evidence/pod-facts.ts';
 import { forEachListed } from '../../../inspect/cluster/reading/read.ts';
+import { deletionInEvent, type AllowedDeletion } from './deleters.ts';
 import { sketchPod, type PodSketch } from './likely-pods.ts';
 import { resultOrKubeError } from '../../../kube-client/errors.ts';
 import { namespacedPodName } from '../../../kube-client/pod-workloads.ts';
@@ -19,6 +20,8 @@ const listMaxMs = 15_000;
 export class NamespaceReader {
   /** The pods read so far, by `NAMESPACE/NAME`. */
   readonly pods = new Map<string, Pod>();
+  /** The deletions of held locks in the Events read so far. */
+  readonly deletions: AllowedDeletion[] = [];
   readonly #client: KubeClient;
   readonly #evidence: DiagnosisEvidence;
   readonly #askedPaths = new Set<string>();
@@ -74,6 +77,8 @@ export class NamespaceReader {
     const resource = { ...coreEvents, namespace: scope };
     if (!this.#markIfUnread(resource)) return;
     await forEachListed(this.#client, resource, ({ namespace, object }) => {
+      const deletion = deletionInEvent(object);
+      if (deletion !== null) this.deletions.push(deletion);
       addSharingEvidence(this.#evidence, object);
       addEventEvidence(
         this.#evidence,

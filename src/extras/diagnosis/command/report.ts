@@ -36,6 +36,7 @@ import { withFreedBy } from '../../../inspect/logs/freeings.ts';
 import { loggedLockName } from '../../../webhook/log/record.ts';
 import type { LoggedEvidence, LogLineCounts } from './log-evidence.ts';
 import { ClusterEvidenceReader, type ClusterQuestion } from './cluster.ts';
+import { withDeleters } from './deleters.ts';
 import { readFileEvidence, type FilesReading } from './files.ts';
 import { readLockProblems, findSharedLocks, withoutRepeats } from './findings.ts';
 import { readLiveLocks } from './live-locks.ts';
@@ -59,7 +60,7 @@ export interface DiagnosisReport extends LockLossDiagnosis {
   readonly sinceMs: number | null;
   /** The present problems of the locks, except those that an incident already reports. */
   readonly findings: readonly LockProblem[];
-  /** The users who freed held locks, so that candidates broke a rule, unless an incident is about that. */
+  /** The users who freed held locks, unless an incident is about that. */
   readonly culprits: readonly Culprit[];
   readonly sources: readonly LogLineCounts[];
   readonly waiting: readonly WaitingCandidate[];
@@ -129,10 +130,10 @@ export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise
   const isNameConfirmed = (work?.concurrent.length ?? 0) > 0 || isBlocked;
   const deleted = new Set(incidents.filter(({ cause }) => cause === 'LockDeleted').map(({ lock }) => lock));
   const { freeings = [] } = evidence;
-  const unreported = freeings.filter(({ record, lastMs }) => {
-    const lock = loggedLockName(record);
-    return lastMs >= fromMs && isShown({ lock }) && !deleted.has(lock);
-  });
+  const isUnreported = (lock: string, lastMs: number): boolean =>
+    lastMs >= fromMs && isShown({ lock }) && !deleted.has(lock);
+  const unreported = freeings.filter(({ record, lastMs }) => isUnreported(loggedLockName(record), lastMs));
+  const deletions = (cluster?.deletions() ?? []).filter(({ lock, lastMs }) => isUnreported(lock, lastMs));
   const period = sinceMs === null ? null : { fromMs, toMs: nowMs };
   return {
     sinceMs,
@@ -142,7 +143,7 @@ export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise
       [...findSharedLocks(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
       { incidents, abandoned },
     ),
-    culprits: culpritsIn(withFreedBy(unreported, freeings)),
+    culprits: withDeleters(culpritsIn(withFreedBy(unreported, freeings)), deletions),
     otherFailures: otherFailures.filter((each) => isShown(each) && !belongsToLockout(each, lockouts, lost)),
     // Without log files, a candidate counts as waiting for the lock only if its container still runs now.
     waiting: findWaitingCandidates(evidence, logs.length > 0 ? fromMs : nowMs, cluster?.holders).filter(

@@ -321,7 +321,9 @@ export function describeLeaderlessTime(incident: LockLossIncident): string | nul
   const { leaderlessMs, ongoing, cause, abandoned, holder } = incident;
   if (abandoned !== undefined) return `the lock is abandoned, because ${abandoned}`;
   if (cause === 'SharedIdentity') return holder === null ? 'two seem to have led at once' : 'two led at once';
-  if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
+  const isRecreatedByHolder = cause === 'LockDeleted' && holder !== null && holder === incident.nextHolder;
+  if (cause === 'TakenEarly' || (cause === 'LockDeleted' && !isRecreatedByHolder))
+    return 'two may have led at once';
   // Many programs leave a released Lease behind after each task, so it is called free, not leaderless.
   if (cause === 'Released' && ongoing && holder === null) return 'free since then';
   if (leaderlessMs === null) return ongoing ? 'no leader now' : null;

@@ -211,21 +211,19 @@ function adviceForUnknownCause(around: Circumstances): string {
     return `Nobody seems to renew this lock. ${inlineStep`lockwarden locks`} shows whether it has expired; if so, update the candidate’s client.`;
   if (clearestFailure(around) !== null) return adviceForUnclearErrors(around);
   if (gaveUpAfterTakeover(loss))
-    return `The holder gave up only after another had taken the lock, so two may have led at once. It was frozen, or the lock was taken early. ${wouldTell(around, ownLog, auditLog)}`;
+    return `The holder gave up only after another had taken the lock, so two may have led at once. It was frozen, or the lock was taken early. ${wouldTell(around, auditLog)}`.trimEnd();
   if (loss.gaveUpMs !== null)
-    return `No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. ${wouldTell(around, ownLog, auditLog)}`;
+    return `No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. ${wouldTell(around, auditLog)}`.trimEnd();
   if (loss.ending === 'silent')
-    return `It may have released the lock. ${wouldTell(around, holderLog, ownLog)}`;
+    return `It may have released the lock. ${wouldTell(around, holderLog, auditLog)}`.trimEnd();
   if (end !== null && !wasKilledBySignal(end) && loss.isLastRenewal)
     return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
   if (around.isKilledNearDeletion)
     return 'Its pod was deleted within seconds of that end, and the clocks cannot tell which came first. The end of the holder’s log shows whether it crashed.';
-  if (loss.ending === 'replaced' && !around.isAudited)
-    return 'The audit log (diagnose --audit-log) would tell, and so would lockwarden’s log if it ran at that time.';
+  if (loss.ending === 'replaced' && !around.isAudited) return wouldTell(around, auditLog);
   return wouldTell(around, holderLog, 'the status of its pod', auditLog);
 }
 
-const ownLog = 'lockwarden’s log';
 // These name the command and not only its flag, because the advice also appears in Events, `replay` and `review`.
 const holderLog = 'the holder’s log (diagnose --log)';
 const auditLog = 'the audit log (diagnose --audit-log)';
@@ -234,8 +232,7 @@ const auditLog = 'the audit log (diagnose --audit-log)';
 function wouldTell({ isAudited, loss }: Circumstances, ...sources: readonly string[]): string {
   const read = [isAudited && auditLog, loss.process !== null && holderLog];
   const unread = sources.filter((each) => !read.includes(each));
-  const sentence = `${joinWords(unread, 'or')} would tell.`;
-  return unread[0] === ownLog ? sentence : capitalised(sentence);
+  return unread.length === 0 ? '' : capitalised(`${joinWords(unread, 'or')} would tell.`);
 }
 
 /** Advises a candidate that waits for a leader-for-life lock to look at the pod that owns it. */
@@ -263,7 +260,7 @@ function adviceForUnclearErrors(around: Circumstances): string {
   const suspects = hasWritten
     ? 'The network, a slow webhook and a busy API server all'
     : 'The network and a busy API server both';
-  return `${suspects} look like this. ${wouldTell(around, ownLog, auditLog, 'the logs of other leaders')}`;
+  return `${suspects} look like this. ${wouldTell(around, auditLog, 'the logs of other leaders')}`.trimEnd();
 }
 
 /**

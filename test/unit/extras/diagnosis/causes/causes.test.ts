@@ -313,6 +313,15 @@ describe('lockwarden’s records', () => {
     expect(causesOf(withSuccessor(evidence, b))).toEqual(['LockDeleted']);
   });
 
+  it('give LockDeleted if the holder of an election creates its deleted lock again', () => {
+    const evidence = emptyEvidence();
+    const deletion = { holder: a, wouldBeHolder: null, enforcement: 'Audit', reason: 'LiveLockDeleted' };
+    const seen = { firstSeen: time(100), lastSeen: time(100), dryRun: false };
+    addViolationEvidence(evidence, { ...lock, ...seen, ...deletion, requester: 'jane' });
+    evidence.losses.push(...evidence.losses.map((loss) => ({ ...loss, isElection: true })));
+    expect(causesOf(withSuccessor(evidence, a))).toEqual(['LockDeleted']);
+  });
+
   it.each([
     [false, 'its holder', a],
     [true, 'another', b],

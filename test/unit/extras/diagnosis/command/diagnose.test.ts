@@ -22,6 +22,8 @@ import { clusterPerTest, type Cluster } from '../../../../support/inspect/cluste
 import { at, bypassLine, changeLine, rejectionLine } from '../../../../support/inspect/log-lines.ts';
 import { temporaryFiles } from '../../../../support/commands/files.ts';
 import { resultOf } from '../../../../support/commands/io.ts';
+import { violationEvent } from '../../../../../src/webhook/log/rejection-event.ts';
+import type { RejectionRecord } from '../../../../../src/webhook/log/record-schema.ts';
 import { processIo } from '../../../../../src/commands/cli/io.ts';
 
 let cluster: Cluster;
@@ -99,6 +101,13 @@ describe('lockwarden diagnose without lockwarden', () => {
     expect(text).toMatch(
       /Events were not read[^]*no pod of lockwarden runs[^]*logs of candidates were not read/,
     );
+  });
+
+  it('does not send the reader to lockwarden’s log, which it reads by itself', async () => {
+    setUp({ ...healthy, transitions: 1 }, {});
+    expect(await incidentsOf()).toMatchObject([
+      { advice: 'The audit log (diagnose --audit-log) would tell.' },
+    ]);
   });
 
   it('keeps to the lock and the time that it is asked about', async () => {
@@ -537,4 +546,48 @@ describe('a lock that a job has deleted', () => {
     expect(text.match(/ops\/janitor deleted|Stop ops\/janitor from deleting/g)).toHaveLength(2);
     expect(text).not.toContain('Find what deletes');
   });
+
+  /** Runs `diagnose` as a team that may read only its namespace, which has the Event of the deletion. */
+  async function asTeam(
+    fields: Partial<RejectionRecord> = {},
+    output: 'text' | 'wide' = 'text',
+  ): Promise<string> {
+    setUp(healthy, {});
+    const { regarding, reason, note } = violationEvent({
+      ...(JSON.parse(deletion) as RejectionRecord),
+      enforcement: 'Audit',
+      ...fields,
+    });
+    const metadata = { namespace: 'team', name: 'event', uid: 'event', resourceVersion: '1' };
+    cluster.lists.set('/api/v1/namespaces/team/events', [
+      { metadata, involvedObject: regarding, reason, message: note, eventTime: timeAt(-30) },
+    ]);
+    const usual = cluster.intercept;
+    cluster.intercept = (asked) => {
+      const { pathname } = asked.url;
+      if (/^\/apis?\/./.test(pathname) && !pathname.includes('/namespaces/team'))
+        cluster.forbidden.add(pathname);
+      return usual(asked);
+    };
+    return (await run({ output })).text;
+  }
+
+  it('names the job first to a team, from the Events, and has one line on what it may not read', async () => {
+    const text = await asTeam();
+    expect(text).toMatch(/^ops\/janitor deleted lease\/team\/orders while it was held\.\nStop ops\/janitor /);
+    expect(text.match(/may not|grant|Next:/g)).toEqual(['may not']);
+    expect(await asTeam({}, 'wide')).toContain('grant it');
+  });
+
+  it.each<[string, Partial<RejectionRecord>]>([
+    ['was rejected', { enforcement: 'Deny' }],
+    ['cleaned up a lock that is still gone', { name: 'gone' }],
+    [
+      'the garbage collector made',
+      { requester: 'system:serviceaccount:kube-system:generic-garbage-collector' },
+    ],
+    ['is claimed for another namespace', { namespace: 'other' }],
+  ])('blames nobody for a deletion that %s', async (_, fields) =>
+    expect(await asTeam(fields)).not.toContain('while it was held'),
+  );
 });

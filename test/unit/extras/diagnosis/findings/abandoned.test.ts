@@ -90,7 +90,7 @@ describe.each([
     expect(text).toContain('stolen. Against theft: 1 partly protected, 1 abandoned.\n');
     expect(text).toMatch(/^lease\/old .* abandoned$/m);
     expect(text).toContain(`lease/old abandoned: ${why}`);
-    expect(text).not.toMatch(/no outage|nothing needs|why leaders were lost/);
+    expect(text).not.toMatch(/no outage|nothing to do|why leaders were lost/);
     expect((await runLocks('abandoned')).exitCode).toBe(3);
   });
 
@@ -178,7 +178,7 @@ it('no command gives an all-clear for a protected lock that is abandoned', async
     },
   );
   for (const { text } of [await explained, await runLocks('any'), await runStatus('table')]) {
-    expect(text).not.toMatch(/nothing needs|no problem/i);
+    expect(text).not.toMatch(/nothing to do|no problem/i);
     expect(text.trimEnd().split('\n').at(-1)).toMatch(/lockwarden diagnose/);
   }
 });
