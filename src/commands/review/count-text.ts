@@ -6,7 +6,7 @@ import { Table, type Column } from '../../text/print/table.ts';
 import { capitalised, countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import type { TableLayout } from '../output/rejection-table.ts';
 
-/** Says how many writes broke a rule, and what became of them. */
+/** Says how many writes broke a rule, and what became of them. Beside real writes, dry runs are only counted. */
 export function countsHeadline({ all, isCut }: ViolationCounts): string {
   const dry = sumOf(all.filter(({ dryRun }) => dryRun));
   const real = sumOf(all) - dry;
@@ -14,7 +14,8 @@ export function countsHeadline({ all, isCut }: ViolationCounts): string {
   const parts = [real > 0 && countWithNoun(real, 'write'), dry > 0 && countWithNoun(dry, 'dry run')];
   const writes = `${isCut ? 'at least ' : about}${parts.filter(Boolean).join(' and ')}`;
   const outcomes = new Map<string, number>();
-  for (const [name, count] of all.flatMap((each) => [...each.outcomes]))
+  const told = real === 0 ? all : all.filter(({ dryRun }) => !dryRun);
+  for (const [name, count] of told.flatMap((each) => [...each.outcomes]))
     outcomes.set(name, (outcomes.get(name) ?? 0) + count);
   const named = [...outcomes].map(([name, count]) => `${count} ${name}`);
   return `${capitalised(writes)} broke a rule: ${named.join(', ')}.`;

@@ -122,7 +122,10 @@ async function findWayOut(
     return {
       wayOut: 'passes',
       policy: '',
-      note: 'this write needs no policy, because enforcing would not reject it',
+      note:
+        record.enforcement === 'Deny'
+          ? 'this write needs no policy any more, because the present policies would not reject it'
+          : 'this write needs no policy, because enforcing would not reject it',
     };
   const facts = await factsOf([rejection], ofLock, sources, io);
   const { policy, leftOut } = enforcing.exceptionFor([record], facts);

@@ -41,7 +41,7 @@ export function rejectionListText(list: RejectionList, layout: TableLayout): str
   const { counts, culprits, shown, leftOut, reading } = list;
   const more = leftOut === 0 ? '' : `\n${describeLeftOut(leftOut)}`;
   return joinParagraphs([
-    [headline(list), ...culpritLines(culprits)].join('\n'),
+    [...headlines(list), ...culpritLines(culprits)].join('\n'),
     shown.length + leftOut > screenful ? countsTable(counts, layout) : '',
     shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${more}`,
     seenLines(list).join('\n'),
@@ -55,7 +55,7 @@ export function describeLeftOut(count: number): string {
 
 /** The headline and the notes on what was seen, without the table. They accompany output that cannot hold them, such as CSV. */
 export function listSummaryLines(list: RejectionList): readonly string[] {
-  return [headline(list), ...seenLines(list)];
+  return [...headlines(list), ...seenLines(list)];
 }
 
 function seenLines({ reading, mayMissFences }: RejectionList): readonly string[] {
@@ -75,11 +75,11 @@ function goneLogsLines({ goneLogs, coverage, summarised }: PeriodReading): reado
   return isHarmless ? [] : [`${capitalised(describeGoneLogs(goneLogs))}.`];
 }
 
-function headline(list: RejectionList): string {
+function headlines(list: RejectionList): readonly string[] {
   const missing =
     list.missingNamespace === null ? '' : ` The namespace ${list.missingNamespace} does not exist.`;
-  const outside = list.hasRepeatsOutside ? ' That includes repeats from outside the period.' : '';
-  return verdict(list) + outside + missing;
+  const outside = list.hasRepeatsOutside ? ['That includes repeats from outside the period.'] : [];
+  return [verdict(list) + missing, ...outside];
 }
 
 /** The note that a report leaves out fences. API servers enforce them without calling lockwarden, so its logs never show them. */

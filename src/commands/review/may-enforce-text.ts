@@ -62,6 +62,7 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ta
   return joinParagraphs([
     [
       createTextStyler(colour)(styles[answer.answer], mayEnforceHeadline(answer)),
+      ...(answer.answer === 'no' && isEnforcedAlready(answer) ? ['Enforcement is already on.'] : []),
       ...culpritLines(answer.culprits),
       ...describeCoverage(coverage.seen.length > 0 ? coverage : ignoringRepeats(coverage)),
       `Checked: ${judged} of holder.`,
@@ -79,6 +80,11 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ta
     enforcingPolicyYaml(answer).trimEnd(),
     nextStep(answer),
   ]);
+}
+
+function isEnforcedAlready({ heldBackBy, leftOutPolicies }: MayEnforceReport): boolean {
+  if (heldBackBy === null || leftOutPolicies.length > 0) return false;
+  return heldBackBy.byDefault === null && heldBackBy.policies.length === 0 && heldBackBy.note === undefined;
 }
 
 function untriedLines({ untried }: MayEnforceReport): readonly string[] {
@@ -188,7 +194,7 @@ function stepsAfterNo(report: MayEnforceReport): readonly string[] {
     refused.length > 0
       ? stepsForRejectedWriters(report)
       : 'If a client is honest, change it or the policy, and ask again.';
-  if (heldBackBy === null) return [repair];
+  if (heldBackBy === null || isEnforcedAlready(report)) return [repair];
   const obstacle = whyNotToEnforce(report);
   if (obstacle !== null) return [repair, `Do not enforce yet: ${obstacle}.`];
   const doubt = hasDoubtAbout(report.doubts, 'records')

@@ -6,7 +6,7 @@ import { reasonDescriptions, remedyForReason } from '../../core/reasons.ts';
 import { formatTimeSpan as duration } from '../../core/time/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { quotedStepNote, shellStep } from '../../text/print/advice.ts';
-import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import { capitalised, formatRfc3339Seconds } from '../../text/print/words.ts';
 import { accountOf } from '../../core/holder/identity.ts';
 import { adviceAgainstDeleting, culpritOf, freeingBefore } from '../../enforcing/culprit.ts';
 import { isPassedTheft } from '../../inspect/logs/counts.ts';
@@ -19,6 +19,7 @@ import {
   type LoggedViolation,
 } from '../../inspect/logs/entry.ts';
 import {
+  countWrites,
   describeCount,
   isDuplicateIdentityRejection,
   repeatKey,
@@ -170,13 +171,19 @@ function* rule({ record }: LoggedViolation): Iterable<string> {
   yield isPolicyRefString(policy) ? `It was checked against ${policy}.` : 'The built-in defaults applied.';
 }
 
+/** Whether one writer broke one rule with the same result. Its pod and the lock's holder may differ. */
+function isSameViolation({ record: a }: LoggedViolation, { record: b }: LoggedViolation): boolean {
+  return (['requester', 'reason', 'enforcement', 'dryRun'] as const).every((key) => a[key] === b[key]);
+}
+
 function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): Iterable<string> {
-  const group = rejections.find((each) => repeatKey(each) === repeatKey(rejection)) ?? rejection;
-  const { record, atMs, lastMs } = group;
-  if (record.count === 1) yield 'Once.';
-  else
-    yield `${record.count} times in the same way, from ${formatRfc3339Seconds(atMs)} to ${formatRfc3339Seconds(lastMs)}.`;
-  const others = rejections.filter((each) => each !== group);
+  const { same = [rejection], others = [] } = Object.groupBy(rejections, (each) =>
+    isSameViolation(each, rejection) ? 'same' : 'others',
+  );
+  const from = formatRfc3339Seconds(same.reduce((first, { atMs }) => Math.min(first, atMs), Infinity));
+  const to = formatRfc3339Seconds(same.reduce((last, { lastMs }) => Math.max(last, lastMs), 0));
+  if (countWrites(same) === 1) yield 'Once.';
+  else yield `${capitalised(describeCount(same, 'time'))} by this writer, from ${from} to ${to}.`;
   const otherReasons = [...new Set(others.map((each) => each.record.reason))].sort();
   if (others.length > 0)
     yield `This lock had ${describeCount(others, 'other violation')}: ${otherReasons.join(', ')}.`;

@@ -76,6 +76,32 @@ describe('from the summary alone', () => {
   });
 });
 
+describe('on a cluster that enforces', () => {
+  it('--may-enforce says so before it lists the writers', async () => {
+    const violations = [row([100], recreationFields)];
+    const { review } = await install({ ...afterRollout({ violations }), isEnforcing: true });
+    const { out } = await review({ mayEnforce: true });
+    expect(out).toMatch(/^No: .*\nEnforcement is already on\.\n/);
+    expect(out).not.toContain('enforcing does that');
+  });
+
+  it('`review show` says that a rejected write passes only since a policy has changed', async () => {
+    const violations = [
+      row([100], {
+        enforcement: 'Deny',
+        reason: 'CandidateNotAllowed',
+        reviewUid: 'repaired',
+        policy: 'lockpolicy/team/ours',
+      }),
+    ];
+    const policies = { 'team/ours': { enforcement: 'Deny' } };
+    const { show } = await install({ ...afterRollout({ violations }), policies, isEnforcing: true });
+    expect((await show('repaired')).out).toContain(
+      'any more, because the present policies would not reject it',
+    );
+  });
+});
+
 describe('a record without `freedBy`', () => {
   const jane = { requester: 'jane' };
   const repeats = { count: 9, firstSeen: at('03:00:00'), lastSeen: at('04:00:00') };

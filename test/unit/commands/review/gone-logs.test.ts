@@ -46,7 +46,7 @@ it('a count that includes repeats from outside the period says so', async () => 
   const note = 'That includes repeats from outside the period.';
   const saved = tempFile((await review({ output: 'json' })).out);
   const headlineSince = async (minutes: number) =>
-    (await run({ files: [saved], since: time(minutes), output: 'table' })).out.split('\n')[0];
+    (await run({ files: [saved], since: time(minutes), output: 'table' })).out.split('\n')[1];
   expect(await headlineSince(150)).toContain(note);
   expect(await headlineSince(400)).not.toContain(note);
 });

@@ -35,6 +35,14 @@ describe('lockwarden review show', () => {
     expect(text.slice(0, text.indexOf('\n# ')).split('\n').length).toBeLessThan(30);
   });
 
+  it('counts a writer’s violations together, although its pods and the holders differ', async () => {
+    const later = rejectionLine('03:15:00', { pod: 'other', holder: 'c-0' });
+    const chapters = await chaptersOf(rejection(), later, rejectionLine('03:16:00', { requester: 'jane' }));
+    expect(chapters['How often']).toBe(
+      '2 times by this writer, from 2026-03-01T03:12:03Z to 2026-03-01T03:15:00Z. This lock had 1 other violation: PrematureTakeover.',
+    );
+  });
+
   it('names the writer, the holder, the evidence, the rule and the repeats', async () => {
     const chapters = await chaptersOf(...night);
     expect(Object.keys(chapters).slice(0, 2)).toEqual(['What', 'Next']);
@@ -44,7 +52,7 @@ describe('lockwarden review show', () => {
         '`a-0` had held it since 2026-03-01T02:40:00Z, for 32m 3s. 12.9 s to 13 s of its lease of 15 s remained. 7m 57s later, at 2026-03-01T03:20:00Z, the lock became free.',
       Rule: "PrematureTakeover: another identity takes the lock before the holder's lease has expired. The built-in defaults applied.",
     });
-    expect(chapters['How often']).toMatch(/42 times in the same way.*ForeignRelease/);
+    expect(chapters['How often']).toMatch(/^About 42 times by this writer.*ForeignRelease/);
   });
 
   it.each([
