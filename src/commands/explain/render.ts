@@ -353,9 +353,7 @@ function nextSentence(explanation: LockExplanation): string {
     return `To see whether a pod fails to take it: ${shellStep`lockwarden diagnose -n ${namespace}`}`;
   if (!exists)
     return `To see the locks that exist: ${shellStep`lockwarden locks ${earlyTakeover === undefined ? '-A' : ['-n', namespace]}`}`;
-  return explanation.limit === null || isSettled
-    ? nothingToDo
-    : 'As far as it could be checked, nothing needs to be done.';
+  return nothingToDo;
 }
 
 function remedySentence({ lock, gaps }: LockExplanation): string {
@@ -377,12 +375,22 @@ function applyCommand(lock: string): string {
   return `printf %s ${quoteForShell(JSON.stringify(manifest))} | ${shellStep`kubectl apply --server-side --field-manager=first-apply -f -`}`;
 }
 
-function holderSentences({ lock, exists, holder, pod, unreadable }: LockExplanation): readonly string[] {
+function hasNoLeader(explanation: LockExplanation): boolean {
+  const { faults, findings } = explanation;
+  return (
+    faults.some(isLockout) ||
+    findings.some(({ code }) => code === 'no-candidate') ||
+    isAbandonedLock(explanation)
+  );
+}
+
+function holderSentences(explanation: LockExplanation): readonly string[] {
+  const { lock, exists, holder, pod, unreadable } = explanation;
   if (!exists) return [];
   if (unreadable !== null)
     return [`Its record cannot be read (${unreadable}), so nobody can tell who holds it.`];
   if (holder === null) return ['Nobody holds it.'];
-  const held = `It is held by ${quoteUntrustedText(holder)}`;
+  const held = `${hasNoLeader(explanation) ? 'Its last holder was' : 'It is held by'} ${quoteUntrustedText(holder)}`;
   if (pod?.state !== 'runs') return [`${held}.`];
   const { namespace } = parseLockRef(lock);
   if (isGuessedElsewhere(pod, namespace))

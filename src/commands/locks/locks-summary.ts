@@ -9,6 +9,7 @@ import {
 import { addOnNamespace, addOnsManual, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
 import { inlineStep } from '../../text/print/advice.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
+import { nothingToDo } from '../../inspect/cluster/checks/answer.ts';
 import { lockoutProblem } from '../../inspect/cluster/checks/causes.ts';
 import {
   isFreeWithoutGap,
@@ -237,7 +238,7 @@ function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null):
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
   // Every cluster has the Leases of nodes, the control plane and lockwarden.
   const hasNoLock = namespace === null && rows.every(isExcludedByDesign);
-  return hasNoLock ? missingLockAdvice(namespace) : 'nothing needs to be done.';
+  return hasNoLock ? missingLockAdvice(namespace) : uncapitalised(nothingToDo);
 }
 
 /** Advises how to find a lock that is not listed. A program that may not create its lock reports that only in its own log. */

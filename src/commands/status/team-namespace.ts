@@ -18,10 +18,9 @@ export async function requireTeamNamespace(scope: ReadScope, denial: KubeError |
     throw usageError(
       `the namespace \`${name}\` does not exist; give a team’s, or leave out -n for lockwarden in \`${scope.ownNamespace}\``,
     );
+  if (denial !== null) throw denial;
   if (read.kind === 'unread') {
-    const found = denial === null ? 'shows no locks' : 'does not let you list its locks';
-    const why = `the namespace \`${name}\` ${found}, and you may not read whether it exists; check the name after -n`;
+    const why = `the namespace \`${name}\` shows no locks, and you may not read whether it exists; check the name after -n`;
     throw new LockwardenError('PermissionMissing', why);
   }
-  if (denial !== null) throw denial;
 }

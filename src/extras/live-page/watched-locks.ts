@@ -17,6 +17,7 @@ import {
 import type { LogSourceOptions } from '../../inspect/logs/source.ts';
 import type { CurrentHolder } from '../../inspect/logs/timeline.ts';
 import { createKubeClient } from '../../kube-client/client.ts';
+import { withAdviceIfForbidden } from '../../kube-client/errors.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { printable } from '../../text/print/text.ts';
 import { recordTextLengthMax } from '../../webhook/log/record-schema.ts';
@@ -55,7 +56,9 @@ export class WatchedLocks {
       });
     } catch (error) {
       client.close();
-      throw error;
+      throw scope.namespace === null
+        ? withAdviceIfForbidden(error, ', or name your namespace with -n')
+        : error;
     }
   }
 

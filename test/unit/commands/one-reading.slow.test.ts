@@ -153,7 +153,7 @@ it('all commands tell of a free lock whose candidate is rejected', async () => {
   const { text } = await commands.explain('table');
   expect(text).toMatch(/^lease\/team\/orders has no leader: /);
   expect(text.match(/rejects its candidate orders/g)).toHaveLength(1);
-  expect(text).not.toContain('Nothing needs to be done');
+  expect(text).not.toContain('These checks found nothing to do');
 });
 
 it('`status` and `locks` name the release of a deleted lock whose candidate is rejected', async () => {

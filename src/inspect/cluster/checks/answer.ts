@@ -9,7 +9,8 @@ export const protectionAnswerLabels: Readonly<Record<IsProtectedAnswer, string>>
   'not known': 'Protection is not known',
 };
 
-export const nothingToDo = 'Nothing needs to be done.';
+/** It claims no more, because the checks do not read the violations: somebody may be deleting held locks. */
+export const nothingToDo = 'These checks found nothing to do.';
 
 export interface ProblemDetails {
   /** Whether the cluster is protected if this is its worst problem. Null if it lets no theft pass. */

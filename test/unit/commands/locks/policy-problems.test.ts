@@ -57,7 +57,7 @@ it.each<JsonObject>([
   const { text } = await locks();
   expect(text).toMatch(/^lockpolicy\/team\/p: it is \S+wrong$/m);
   expect(text).not.toContain('\u001b');
-  expect(text).not.toMatch(/No problem was found|nothing needs to be done/);
+  expect(text).not.toMatch(/No problem was found|found nothing to do/);
   expect(await problems()).toMatchObject([{ policy: 'lockpolicy/team/p', condition: condition['type'] }]);
 });
 

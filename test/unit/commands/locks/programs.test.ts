@@ -180,7 +180,7 @@ describe('Camel’s Lease', () => {
     const policy = policyIn(text);
     expect(policy).toMatchObject({ spec: { match: { namespaces: ['team'], names: ['orders'] }, ...spec } });
     expect(policyIn(await explained('lease/orders'))).toEqual(policy);
-    expect(await statusText()).not.toContain('Nothing needs to be done');
+    expect(await statusText()).not.toContain('These checks found nothing to do');
 
     apply(policy);
     expect((await listed({ failOn: 'needs-policy' })).exitCode).toBe(0);

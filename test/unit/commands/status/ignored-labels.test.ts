@@ -93,7 +93,7 @@ it('a user who may not read ClusterLockPolicies is told that one may use the lab
   expect(await explain()).toContain('is ignored, unless a ClusterLockPolicy selects by it');
 });
 
-it('the next step does not say that nothing needs to be done', async () => {
+it('the next step does not say that there is nothing to do', async () => {
   cluster.leases('team', {});
   label('team', 'Audit');
   expect(await status()).toContain('Check the ignored label');

@@ -745,7 +745,9 @@ describe('the bindings of the manifests', () => {
     install(standIn, { validationActions: ['Audit'] });
     for (const policy of noOpStandInObjects.filter((each) => !isBinding(each)))
       objects.set(admissionObjectPathOf(policy), policy);
-    expect(await text()).toMatch(/^Protected: [^.]+\. Locks .*Stand-in off.*Nothing needs to be done/);
+    expect(await text()).toMatch(
+      /^Protected: [^.]+\. Locks .*Stand-in off.*These checks found nothing to do/,
+    );
   });
 });
 

@@ -178,8 +178,8 @@ describe('a team that may read only its namespace', () => {
     for (const text of await answers()) {
       expect(text).toMatch(/^Enforced: lockwarden rejects an early takeover of lease\/team\/orders\.\n/);
       expect(text.match(/administrator|not known|may not read|not checked/gi)).toEqual(['administrator']);
-      expect(text).toContain('kubectl events -n team\n');
-      expect(text).toMatch(/nothing needs to be done\.\n$/i);
+      expect(text).toContain('allowed violations such as deletions: kubectl events -n team\n');
+      expect(text).toMatch(/found nothing to do\.\n$/i);
     }
   });
 
@@ -189,6 +189,9 @@ describe('a team that may read only its namespace', () => {
     for (const text of await answers())
       expect(text).toMatch(/^Not protected: lease\/team\/orders can be stolen\.\n/);
   });
+
+  it('is told which permission it lacks in another team’s namespace', async () =>
+    expect(status({ namespace: 'other' })).rejects.toThrow(/may not list leases in the namespace `other`/));
 
   it('is sent from a bare `status` to its namespace', async () => {
     const { answer, text } = await status({ namespace: ownNamespace });
@@ -224,6 +227,7 @@ describe('a team that may read only its namespace', () => {
       store(lockedOutEvent(lockoutOf(30_000), ''));
       for (const text of await answers()) {
         expect(text).toContain('rejects its candidate team/app (CandidateNotAllowed, lockpolicy/team/ours)');
+        expect(text).not.toContain('It is held by');
         expect(text.split('\n')[0]).toMatch(/no leader/i);
         expect(text).not.toMatch(/abandoned|may be deleted|Ask again/);
       }

@@ -39,6 +39,11 @@ it('such a policy is the next step, but changes neither the headline nor the exi
   const section = /^No scope +clusterlockpolicy\/p .*\n(?: .*\n)+/m;
   expect(unscoped.text).toMatch(section);
   const step = 'Give each policy above a scope, so that it can be restored.';
-  expect(unscoped.text.replace(section, '')).toBe(scoped.text.replace('Nothing needs to be done.', step));
+  expect(unscoped.text.replace(section, '')).toBe(
+    scoped.text.replace(
+      'These checks found nothing to do. To see who broke a rule: lockwarden review --cluster',
+      step,
+    ),
+  );
   expect(unscoped.exitCode).toBe(0);
 });

@@ -12,6 +12,7 @@ import type { LockLossIncident } from '../../../../src/extras/diagnosis/incident
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
 import { fakeIo, sources, tempFile } from '../../../support/commands/review.ts';
+import { Cluster } from '../../../support/inspect/cluster.ts';
 import { hourMs, t0 } from '../../../support/inspect/leases.ts';
 import { rejectionLine } from '../../../support/inspect/log-lines.ts';
 import { kubeconfigText, startFakeApiServer } from '../../../support/kube-client/fake-api-server.ts';
@@ -162,6 +163,20 @@ describe('with a saved list', () => {
     expect(list).not.toMatch(/absent|"none">nobody/);
     expect(lock).toContain('Who holds this lock now is not known');
     expect(lock).toContain('2026-03-01 10:30:00 UTC');
+  });
+
+  it('a team that may not list all locks is sent to -n', async () => {
+    const cluster = await Cluster.start();
+    onTestFinished(() => cluster.server.close());
+    for (const path of ['/apis/coordination.k8s.io/v1/leases', '/api/v1/configmaps', '/api/v1/endpoints'])
+      cluster.forbidden.add(path);
+    const options = {
+      ...sources,
+      kubeconfig: tempFile(kubeconfigText(cluster.server.url)),
+      files: [],
+      port: '0',
+    };
+    await expect(serveUi(options, fakeIo().io)).rejects.toThrow('or name your namespace with -n');
   });
 
   it('a misspelt context is still an error, as is an unreachable cluster without files', async () => {

@@ -306,7 +306,7 @@ const contradictions: readonly (readonly [headline: RegExp, rest: RegExp])[] = [
   [/^Protected: (?!.*(?:problem|Several))/, /^Problems/m],
   [/^(?:Not protected|Protection is not known)/, /\d protected(?!.*by the settings)/],
   [/^(?:Not protected|Protection is not known)/, /^(?![^]*the settings would give)[^]* {2}protected {2}/],
-  [/(?:not|partly) protected|not known|can be stolen|a problem/i, /nothing needs to be done/i],
+  [/(?:not|partly) protected|not known|can be stolen|a problem/i, /found nothing to do/i],
 ];
 
 it('a headline never contradicts what follows', async () => {
