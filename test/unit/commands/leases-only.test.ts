@@ -182,7 +182,7 @@ it('diagnose does not count the time of such replicas as seen', async () => {
 it('claims nothing to a user who may not read the webhook configuration', async () => {
   useConfigMap();
   cluster.forbidden.add(ownWebhookConfigurationApiPath);
-  expect(await explain('configmap/team/orders')).toMatch(/^The protection of \S+ is not known/);
+  expect(await explain('configmap/team/orders')).toMatch(/^Protection is not known: /);
   expect(await locks()).not.toMatch(/\d protected/);
   const text = await preflight();
   expect(text).toMatch(/may not be checked .*the component leases-only excludes them/);
