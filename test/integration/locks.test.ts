@@ -177,7 +177,7 @@ describe('the locks of a cluster', () => {
     expect(findings).toEqual([
       {
         code: 'pod-gone',
-        message: `the pod ${namespace.name}/crashed-0 took it, and is gone or has ended, but its process may still run`,
+        message: `the pod ${namespace.name}/crashed-0 took it, and is gone or has ended`,
       },
     ]);
     expect((await list({ failOn: 'pod-gone' })).exitCode).toBe(3);

@@ -226,7 +226,7 @@ describe('with lockwarden', () => {
     await leader.locks.post(resource, name, heldBy('leader-0'));
     await untilShared(admin, { kind: lockKinds[kind], namespace: namespace.name, name });
     await locks.delete(resource, name);
-    expect((await take())?.message).toContain(`release ${kind}/${name} -n ${namespace.name} --force`);
+    expect((await take())?.message).toMatch(/was deleted by `.+` while held.*waiting is right/);
 
     await expect(free(`${kind}/${name}-typo`, { force: true })).rejects.toThrow('check the name');
     const unforced = await free(`${kind}/${name}`);
@@ -235,7 +235,8 @@ describe('with lockwarden', () => {
     expect((await free(`${kind}/${name}`, { force: true, dryRun: true })).exitCode).toBe(0);
     expect((await take())?.message).toContain('PrematureRecreation');
 
-    const freed = await free(`${kind}/${name}`, { force: true });
+    expect((await free(`${kind}/${name}`, { force: true, holder: 'another-0' })).exitCode).toBe(3);
+    const freed = await free(`${kind}/${name}`, { force: true, holder: 'leader-0' });
     expect(freed.exitCode).toBe(0);
     expect(freed.text).toContain(
       'may take the lock back. To prevent that, delete its pod: `kubectl delete pod leader-0',

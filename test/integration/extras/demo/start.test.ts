@@ -199,8 +199,8 @@ describe('lockwarden start, kept running', () => {
       },
       afterwards: async (run) => {
         const { output } = await run('lockwarden review --cluster --since 1h');
-        expect(output).toMatch(/lease\/default\/orders +orders-0 +thief .* rejected/);
-        expect(output).toMatch(/orders-eu +- +orders-eu-0 +\S+ +LeaseDurationOutOfBounds +rejected +1$/m);
+        expect(output).toMatch(/lease\/default\/orders +\S+ +PrematureTakeover +rejected/);
+        expect(output).toMatch(/orders-eu +\S+ +LeaseDurationOutOfBounds +rejected +1$/m);
         expect((await run(firstCommand)).output).toMatch(/held by `orders-0`.* U15 PrematureTakeover/);
         const backdated = await run(backdating);
         expect(backdated.output).toMatch(

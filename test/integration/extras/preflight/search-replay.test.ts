@@ -226,7 +226,10 @@ async function replay(setup: Setup, lines: readonly string[]): Promise<Replay> {
   for (const each of await prelude(setup))
     if (looksBack || each.step.kind !== 'wait') await stage.perform({ ...each, text: 'the beginning' });
     // An election is running only if it was renewed after the second of its creation.
-    else if (each.before.cached.previous === null && (setup.thief === 'person' || setup.hasKubeconfig))
+    else if (
+      each.before.cached.previous === null &&
+      (setup.thief === 'person' || setup.hasKubeconfig === true || setup.identities === 'UUID')
+    )
       await sleep(1_000);
   for (const each of played) await stage.perform(each);
   if (played.at(-1)?.world.hasLeaderEnded === true) {
