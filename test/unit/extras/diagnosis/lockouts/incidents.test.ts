@@ -46,7 +46,9 @@ async function incidentsOf(
   return [...known, ...lockoutIncidents(evidence, known, () => renewedMs)];
 }
 
-const advice: unknown = expect.stringMatching(/wait until the lease expires.*lockwarden release lease\/election -n team --reason TEXT/);
+const advice: unknown = expect.stringMatching(
+  /wait until the lease expires.*lockwarden release lease\/election -n team --reason TEXT/,
+);
 const lasting = [{ lock: 'lease/team/election', cause: 'BlockedByAdmission', ongoing: true, advice }];
 
 it('finds a candidate that may not create a deleted lock', async () => {
