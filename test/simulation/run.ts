@@ -26,8 +26,11 @@ export interface Result {
   readonly requests: number;
 }
 
-/** The seeds of `npm run test:all`: two for each theme, and a third for those of thefts, one API server and dead leaders. */
-export const fixedSeeds = Array.from({ length: 2 * themes.length + 3 }, (_, index) => index + 1);
+/**
+ * The seeds of `npm run test:all`: two for each theme, and a third for those of thefts, one API server and dead leaders. The last has thefts
+ * through several API servers, which are rare in the others.
+ */
+export const fixedSeeds = [...Array.from({ length: 2 * themes.length + 3 }, (_, index) => index + 1), 77];
 
 /** Short runs with many faults find more for the time than long ones, and their traces are easier to read. */
 const faultsMs = 120_000;
