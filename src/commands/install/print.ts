@@ -150,7 +150,7 @@ function say({ stderr }: CommandIo, lines: readonly string[]): void {
 const clusterScopedKind = /^kind: (?:Cluster|Validating|Mutating|FlowSchema|PriorityLevel)/m;
 
 /**
- * Removes the namespace that kustomize gives to cluster-scoped kinds that it does not know. kubectl ignores it, but Terraform refuses the
+ * Removes the namespace that kustomize gives to cluster-scoped kinds that it does not know. kubectl ignores it, but Terraform rejects the
  * object. A patch cannot do this, because kustomize then no longer moves the stand-in's `paramRef` to the namespace.
  */
 function withoutStrayNamespace(manifest: string): string {

@@ -1,6 +1,6 @@
 /**
  * Answers whether a holder may still lead, after a lookup of its pod. The rules, `lockwarden release` and the reports all ask here, so that
- * no write achieves what the command refuses.
+ * no write frees a lock that the command leaves held.
  */
 import type { KnownHolderPods } from '../facts.ts';
 import type { LockState } from '../lock.ts';
